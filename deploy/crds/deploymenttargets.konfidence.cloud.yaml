@@ -87,6 +87,33 @@ spec:
                   The repository and the fields through which the Stage is released. It is read only from a target of the type
                   `konfidence.cloud/git`.
                 properties:
+                  app:
+                    description: |-
+                      Makes this the target of one app among many. It then serves only the Stage of its own name, which adopts the commits of
+                      other writers.
+                    properties:
+                      clusters:
+                        description: "The clusters that each have to show a version. Absent: `in-cluster`, which is that of the controllers."
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        type: array
+                      shared:
+                        description: >-
+                          The entries of `observe` that apply other apps too. Only this app's workloads
+                          in them are judged.
+                        items:
+                          maxLength: 340
+                          type: string
+                        maxItems: 32
+                        type: array
+                      source:
+                        description: "The Landscape from which the app is promoted. Absent: this is its first stage, whose fields may be marked for other updaters."
+                        maxLength: 63
+                        type: string
+                    type: object
                   author:
                     description: The author of the commits, as `Name <address>`.
                     maxLength: 200

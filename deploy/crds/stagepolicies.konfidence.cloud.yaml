@@ -166,13 +166,12 @@ spec:
                             pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                             type: string
                           name:
-                            description: Name of the Stage.
+                            description: "Name of the Stage. Absent: the name of the Stage that waits, so that one policy covers all apps of a landscape."
                             maxLength: 49
                             pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                             type: string
                         required:
                         - landscape
-                        - name
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       maxItems: 16

@@ -397,6 +397,12 @@ spec:
     message: counting attempts, failures and corrections is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
     reason: Forbidden
+  - expression: '!([''adoption'', ''offer''].exists(key, ''konfidence.cloud/'' + key
+      in variables.changedAnnotations))'
+    message: declaring an adoption from git, or what a promotion was offered to replace,
+      is reserved for the Konfidence controllers and the break-glass groups (system:masters,
+      konfidence:break-glass)
+    reason: Forbidden
   - expression: '!([''clearance'', ''automatic''].exists(key, ''konfidence.cloud/''
       + key in variables.changedAnnotations))'
     message: giving a promotion a clearance, or calling it automatic, is reserved for
@@ -652,8 +658,8 @@ spec:
   validations:
   - expression: '!([''mark'', ''cleared'', ''allowance'', ''rollout'', ''served'', ''verified'',
       ''rolled-back'', ''journal'', ''outdated'', ''recalled'', ''returned'', ''unproven'',
-      ''active-checks'', ''activated'', ''attended'', ''taken-back''] .exists(key, ''konfidence.cloud/''
-      + key in variables.changedAnnotations))'
+      ''active-checks'', ''activated'', ''attended'', ''taken-back'', ''in-git'', ''adoption'']
+      .exists(key, ''konfidence.cloud/'' + key in variables.changedAnnotations))'
     message: what the policies of a Stage record on it is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
     reason: Forbidden

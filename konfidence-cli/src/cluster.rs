@@ -127,7 +127,7 @@ impl ClusterArgs {
 }
 
 impl Cluster {
-    fn new(client: Client, namespace: String, url: String) -> Self {
+    pub(crate) fn new(client: Client, namespace: String, url: String) -> Self {
         let (client, clock) = clock::follow(client);
         Self { store: KubeStore::direct(client.clone()), client, namespace, clock, url }
     }

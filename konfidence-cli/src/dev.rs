@@ -16,6 +16,7 @@ use crate::demo::{self, bakery};
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
+use crate::git::apps::trial::Trial;
 use crate::simulate::Simulators;
 use crate::{kubeconfig, manifest, name, pipeline};
 
@@ -87,6 +88,10 @@ pub(crate) struct Dev {
     /// Whether the server is filled with the bakery of the demo.
     #[arg(skip)]
     is_demo: bool,
+
+    /// The private clone whose apps it promotes.
+    #[arg(skip)]
+    trial: Option<Box<Trial>>,
 }
 
 impl Dev {
@@ -98,8 +103,12 @@ impl Dev {
         Ok(Self { console: console.or_user(bakery::USER, bakery::GROUP), is_demo: true, ..dev })
     }
 
-    pub(crate) fn for_demo_of_git() -> Result<Self, Failure> {
-        Self::of_line("dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --simulate-git")
+    pub(crate) fn for_git() -> Result<Self, Failure> {
+        Self::of_line("dev --listen 127.0.0.1:0 --simulate-git --git-plain --git-interval 2")
+    }
+
+    pub(crate) fn with_trial(self, trial: Trial, console: ConsoleArgs) -> Self {
+        Self { kubeconfig: Some(trial.kubeconfig()), trial: Some(Box::new(trial)), console, ..self }
     }
 
     fn of_line(line: &str) -> Result<Self, Failure> {
@@ -139,6 +148,9 @@ impl Dev {
                         Box::pin(bakery::fill(&embedded)).await?;
                         demo::explain_addresses(&embedded.url());
                         console.iter().for_each(Console::warn_if_moved);
+                    }
+                    if let Some(trial) = &self.trial {
+                        Box::pin(trial.begin(&embedded)).await?;
                     }
                     announce(&embedded)?;
                     OptionFuture::from(console.map(|it| it.serve(&embedded, &setup, clock.clone()))).await;

@@ -12,7 +12,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Gate commands", &["freeze", "unfreeze", "override", "report", "lift"]),
     ("Flow commands", &["promote", "release", "suspend", "resume", "publish", "get", "vector", "notify"]),
     ("Platform commands", &["pipeline", "upgrade", "crds"]),
-    ("Try-out commands", &["demo", "dev"]),
+    ("Try-out commands", &["demo", "try", "dev"]),
     ("Other commands", &["schema", "completion", "version"]),
 ];
 

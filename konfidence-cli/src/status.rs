@@ -13,7 +13,7 @@ use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
 use konfidence_types::deployer::DeployerReason::ChangedInGit;
-use konfidence_types::git::UNREADY;
+use konfidence_types::git::{COMMIT, UNREADY};
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::pushes::Origin;
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -100,6 +100,7 @@ impl Status {
                 complain(format!("warning: policy {}: {}", kube::ResourceExt::name_any(&*policy), it.message));
             });
         }
+        crate::git::apps::notes_on_checkout(&cluster).await.into_iter().flatten().for_each(complain);
         let origins = origins::stored(&cluster).await;
         if let Some(format) = self.output {
             return format.print(&Printed { overview, policies, origins });
@@ -221,7 +222,12 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
                 if answering.is_empty() { content(true, serving.vector.as_deref()) } else { answering.join(" or ") };
             let is_changed = condition(&serving.conditions, CHANGED_BY_HAND).is_some();
             let versions = if is_changed { format!("{versions}, changed by hand") } else { versions };
+            let is_unknown =
+                |it: &Condition| it.status == "Unknown" && it.reason == ServingReason::BackendNotReady.as_str();
             match fault(serving) {
+                Some(_) if unmet(serving, condition_type::SERVING).is_some_and(is_unknown) => {
+                    format!("{versions} (unknown)")
+                }
                 Some(reason) if reason != ServingReason::NeverActivated.as_str() => {
                     format!("{versions} ({})", if serving.has_application { in_words(reason) } else { reason.into() })
                 }
@@ -263,7 +269,11 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, g
     let application = source.and_then(|stage| stage.serving.as_ref()).filter(|serving| serving.has_application);
     let unready = application.and_then(|serving| unmet(serving, condition_type::READY));
     let has = |reason| waits.iter().any(|wait| wait.reason == reason);
-    if unready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str())
+    // Nothing aborts a vector that was adopted from git, so its Stage is only stalled.
+    let is_stalled = application.is_some_and(|it| {
+        [COMMIT, condition_type::STALLED].iter().all(|type_| condition(&it.conditions, type_).is_some())
+    });
+    if (is_stalled || unready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str()))
         && source.is_some_and(|stage| stage.vector.as_ref() == Some(vector))
         && has("SourceNotActive")
     {

@@ -24,7 +24,7 @@ const STORY: [&str; 21] = [
     "waiting for approval",
     "anna",
     "Completed, 20/20 upgraded",
-    "dev: promote web 1.1.0 dev: promote web 1.2.0-broken dev: revert to web 1.1.0",
+    "dev/search: build 1.1.0-broken (bot) prod/cart: promote cart 1.1.0 (Konfidence)",
     "What to try next",
     " demo --serve",
 ];

@@ -100,6 +100,8 @@ vocabulary! {
         WaitingForSync,
         /// `False`: git has the vector and all is healthy, but nothing shows the new version.
         Unconfirmed,
+        /// `Unknown`: a cluster of the stage does not answer, or refuses its token.
+        ClusterUnreachable,
     }
 }
 

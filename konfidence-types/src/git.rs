@@ -68,6 +68,29 @@ pub struct GitTarget {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 500))]
     pub message: Option<String>,
+    /// Makes this the target of one app among many. It then serves only the Stage of its own name, which adopts the commits of
+    /// other writers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub app: Option<GitApp>,
+}
+
+/// The settings of a target that is one app of a repository.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct GitApp {
+    /// The Landscape from which the app is promoted. Absent: this is its first stage, whose fields may be marked for other updaters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub source: Option<String>,
+    /// The clusters that each have to show a version. Absent: `in-cluster`, which is that of the controllers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
+    pub clusters: Vec<String>,
+    /// The entries of `observe` that apply other apps too. Only this app's workloads in them are judged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(max = 340)))]
+    pub shared: Vec<String>,
 }
 
 /// One value in a file that holds a component's version.
@@ -107,6 +130,9 @@ pub struct GitAccess {
     pub branch: String,
     /// The files that may be written, or folders with a final `/`.
     pub paths: Vec<String>,
+    /// Further files that may be written. `*` stands for a part of one name, and `**` for any folders.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub patterns: Vec<String>,
     /// The objects that may be observed, as `KIND/NAMESPACE/NAME`. The name may be `*`. `Pod/NAMESPACE/*` stands for
     /// the workloads and pods of a namespace.
     pub observe: Vec<String>,

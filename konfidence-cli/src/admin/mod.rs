@@ -43,7 +43,12 @@ pub(crate) async fn apply_value(cluster: &Cluster, object: &Value) -> Result<(),
         Some(namespace) => Api::namespaced_with(client, &namespace, &kind),
         None => Api::all_with(client, &kind),
     };
-    api.patch(&parsed.name_any(), &applying(), &Patch::Apply(object)).await.map(drop).map_err(|error| {
+    let applied = api.patch(&parsed.name_any(), &applying(), &Patch::Apply(object)).await;
+    // The embedded server needs no permissions, and stores none for a whole cluster.
+    if matches!(&applied, Err(kube::Error::Api(status)) if status.code == 405 && kind.kind.starts_with("ClusterRole")) {
+        return Ok(());
+    }
+    applied.map(drop).map_err(|error| {
         cluster.failure(error).within(|why| {
             format!("{} {} is refused: {why}; correct that, and run this again", kind.kind, parsed.name_any())
         })

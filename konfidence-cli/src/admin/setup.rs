@@ -64,6 +64,10 @@ pub(crate) struct Setup {
     #[arg(long)]
     no_pods: bool,
 
+    /// For a project with apps: remove the Stages that the files no longer have; git and the pods stay as they are
+    #[arg(long)]
+    prune: bool,
+
     /// Print the result as data
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
@@ -78,6 +82,17 @@ pub(crate) struct Setup {
 impl Setup {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if let Some(apps) = git::apps::in_file(&self.file.with_file_name(FILE))? {
+            let cluster = git::apps::connect(&self.cluster, &apps).await?;
+            let options = git::apps::setup::Options {
+                ca_files: self.registry.ca_files(),
+                allows_refresh: self.allow_refresh,
+                hides_pods: self.no_pods,
+                prunes: self.prune,
+            };
+            let plan = git::apps::setup::Plan::new(&cluster, &apps, options).await?;
+            return Box::pin(self.confirm(&plan.summary, plan.apply())).await;
+        }
         if let Some(project) = git::project_in(&self.file.with_file_name(FILE))? {
             return self.run_for_git(&project).await;
         }
@@ -143,14 +158,23 @@ impl Setup {
         let plan =
             git::setup::Plan::new(&cluster, project, self.registry.ca_files(), self.allow_refresh, !self.no_pods)
                 .await?;
-        plan.summary.iter().try_for_each(|line| self.report(line))?;
+        Box::pin(self.confirm(&plan.summary, plan.apply())).await
+    }
+
+    /// Shows the `summary` of a project in git, and asks before `applying` it.
+    async fn confirm(
+        &self,
+        summary: &[String],
+        applying: impl Future<Output = Result<Vec<String>, Failure>>,
+    ) -> Result<(), Failure> {
+        summary.iter().try_for_each(|line| self.report(line))?;
         if !self.dry_run {
             if !ask("Apply it?", self.yes, "--yes")? {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
-            plan.apply().await?.iter().try_for_each(|line| self.report(line))?;
+            applying.await?.iter().try_for_each(|line| self.report(line))?;
         }
-        self.output.map_or(Ok(()), |format| format.print(&json!({"summary": plan.summary, "applied": !self.dry_run})))
+        self.output.map_or(Ok(()), |format| format.print(&json!({"summary": summary, "applied": !self.dry_run})))
     }
 
     fn report(&self, line: &str) -> Result<(), Failure> {

@@ -124,7 +124,11 @@ impl Grant {
             let secret = format!("git-{project}");
             return Ok(Grantee { project: project.clone(), namespace: DEFAULT_INSTALLATION.into(), secret });
         }
-        let project = git::project_in(Path::new(FILE))?.ok_or_else(|| {
+        let project = match git::apps::in_file(Path::new(FILE))? {
+            Some(apps) => Some(apps.project),
+            None => git::project_in(Path::new(FILE))?,
+        };
+        let project = project.ok_or_else(|| {
             Failure::Usage(format!(
                 "this folder has no {FILE} of a project in git: run this beside one, or add --project"
             ))

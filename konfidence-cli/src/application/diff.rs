@@ -58,8 +58,12 @@ impl Diff {
         let name = StageName::target_of(&promotion);
         let stage = cluster.policies().stage(&name).await?;
         let to = &promotion.spec.vector;
-        if let Some(target) =
-            crate::git::target_in(&cluster, stage.metadata.namespace.as_deref().unwrap_or_default()).await
+        if let Some(target) = crate::git::target_of(
+            &cluster,
+            stage.metadata.namespace.as_deref().unwrap_or_default(),
+            stage.metadata.name.as_deref().unwrap_or_default(),
+        )
+        .await
         {
             let lines = crate::git::diff(&reader, &target, to).await?;
             return match self.output {
@@ -95,7 +99,14 @@ pub(crate) async fn lines_of_origin(cluster: &Cluster, name: &StageName, vector:
 /// Warns of what a rollback of the Stage to the vector `to` does to its stores and its users.
 pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName, to: &str) {
     let Some(stage) = cluster.policies().stage(name).await.ok().filter(|it| has_application(it)) else { return };
-    if crate::git::target_in(cluster, stage.metadata.namespace.as_deref().unwrap_or_default()).await.is_some() {
+    if crate::git::target_of(
+        cluster,
+        stage.metadata.namespace.as_deref().unwrap_or_default(),
+        stage.metadata.name.as_deref().unwrap_or_default(),
+    )
+    .await
+    .is_some()
+    {
         return;
     }
     let reading = async {

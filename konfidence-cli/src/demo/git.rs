@@ -1,63 +1,72 @@
-//! The chapter about promotion through git. It has a server of its own, whose simulated Argo CD reads a local repository.
+//! The chapter about promotion through git. It is a trial on a small repository, with a server of its own.
 
 use std::path::Path;
-use std::process::Command;
+use std::time::Duration;
+
+use konfidence_sdk::application::config::FILE;
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::{Conditions, VectorPromotion, annotation, condition_type};
+use kube::{Api, ResourceExt};
 
 use super::narrator::{Narrator, report, tell};
 use crate::dev::Dev;
 use crate::embedded::Embedded;
 use crate::failure::Failure;
+use crate::git::apps::trial::{Trial, commit};
+use crate::git::checkout::{Checkout, git};
+use crate::git::follow::until;
 
-fn git(folder: &Path, arguments: &str) -> Result<String, Failure> {
-    let mut command = Command::new("git");
-    command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path))).env("GIT_CONFIG_NOSYSTEM", "1");
-    let output = command.current_dir(folder).args(arguments.split(' ')).output().map_err(Failure::other)?;
-    let failed = || {
-        Failure::Other(format!("the demo cannot run `git {arguments}`: {}", String::from_utf8_lossy(&output.stderr)))
-    };
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned()).ok_or_else(failed)
+const PROMOTION: &str = "cart-to-prod-2";
+
+fn write(root: &Path, app: &str, stage: &str, tag: &str) -> Result<(), Failure> {
+    let folder = root.join("apps").join(app);
+    let written = std::fs::create_dir_all(&folder)
+        .and_then(|()| std::fs::write(folder.join(format!("{stage}.yaml")), format!("image: {{tag: {tag}}}\n")));
+    written.map_err(Failure::other)
 }
 
 pub(super) async fn play(narrator: &mut Narrator) -> Result<(), Failure> {
-    let text = "The web shop keeps its own Argo CD. A release is one commit, and one whose sync fails is reverted.";
+    let text =
+        "The web shop keeps its own Argo CD and its bots. `konfidence try` does the same with a checkout of yours.";
     narrator.chapter("A team promotes through its git repository", text).await?;
     let folder = tempfile::tempdir().map_err(Failure::other)?;
-    if git(folder.path(), "init --initial-branch=main").is_err() {
+    let root = folder.path();
+    if git(root, &["init", "--initial-branch=main"]).is_err() {
         return report("this chapter is skipped, because it needs the program git");
     }
-    Box::pin(
-        Dev::for_demo_of_git()?
-            .run_during(async |embedded| release(&narrator.at(embedded.url()), embedded, folder.path()).await),
-    )
-    .await
+    for app in ["cart", "ledger", "search"] {
+        ["dev", "prod"].iter().try_for_each(|stage| write(root, app, stage, "1.0.0"))?;
+    }
+    commit(root, "shop", "begin")?;
+    git(root, &["remote", "add", "origin", "https://git.example/shop.git"])?;
+    narrator.run_offline(root, "init apps/{app}/{stage}.yaml", 0).await?;
+    let Some(apps) = crate::git::apps::in_file(&root.join(FILE))? else { return Ok(()) };
+    let trial = Trial::new(&Checkout { root: root.into() }, &apps)?;
+    Box::pin(Dev::for_git()?.run_during(async |embedded| release(&narrator.at(embedded.url()), embedded, &trial).await))
+        .await
 }
 
-async fn release(narrator: &Narrator, embedded: &Embedded, folder: &Path) -> Result<(), Failure> {
-    let Some((host, registry)) = embedded.registry() else { return Ok(()) };
-    for tag in ["1.0.0", "1.1.0", "1.2.0-broken"] {
-        registry.insert_image(&format!("{host}/shop/web").parse().map_err(Failure::other)?, tag, tag);
+async fn release(narrator: &Narrator, embedded: &Embedded, trial: &Trial) -> Result<(), Failure> {
+    trial.set_up(embedded).await?;
+    let work = trial.work();
+    for (app, tag) in [("cart", "1.1.0"), ("search", "1.1.0-broken")] {
+        write(&work, app, "dev", tag)?;
+        trial.push("bot", &format!("dev/{app}: build {tag}"))?;
+        report(format!("a bot commits {app} {tag} to dev"))?;
     }
-    let config = serde_json::json!({
-        "project": "shop",
-        "registry": format!("http://{host}/shop"),
-        "git": {"url": format!("file://{}/origin", folder.display()).replace(' ', "%20")},
-        "components": {"web": format!("http://{host}/shop/web")},
-        "stages": {"dev": {"argocd": "argocd/shop", "fields": [{"component": "web", "file": "dev.yaml", "path": "tag"}]}},
-    });
-    for (file, text) in [("konfidence.yaml", &*config.to_string()), ("dev.yaml", "tag: 1.0.0\n")] {
-        std::fs::write(folder.join(file), text).map_err(Failure::other)?;
-    }
-    for step in ["add .", "-c user.name=shop -c user.email=shop@example.com commit -m begin", "clone --bare . origin"] {
-        git(folder, step)?;
-    }
-    for (command, code) in
-        [("setup --yes", 0), ("push --image web=1.1.0 --wait", 0), ("push --image web=1.2.0-broken --wait", 6)]
-    {
-        narrator.run_in(folder, command, code).await?;
-    }
-    let log = crate::git::follow::until(std::time::Duration::from_mins(1), async || {
-        let log = git(&folder.join("origin"), "log --reverse --format=%w(0,2)%s")?;
-        Ok(if log.lines().count() < 4 { Err("the failed release was not reverted".into()) } else { Ok(log) })
-    });
-    tell(&format!("$ git log --reverse\n{}", log.await?))
+    let stages = Api::<DeliveredStage>::namespaced(embedded.client(), "shop-dev-stage");
+    let promotions = Api::<VectorPromotion>::namespaced(embedded.client(), "shop");
+    until(Duration::from_mins(5), async || {
+        let is_offered = promotions
+            .get_opt(PROMOTION)
+            .await?
+            .is_some_and(|it| it.annotations().contains_key(annotation::SOURCE_ACTIVE));
+        let is_judged = is_offered && stages.get("search").await?.is(condition_type::STALLED);
+        Ok(is_judged.then_some(()).ok_or("the bot's commits were not adopted".into()))
+    })
+    .await?;
+    narrator.run_in(&work, "status", 0).await?;
+    narrator.run_in(&work, &format!("approve {PROMOTION} --wait"), 0).await?;
+    let log = git(&work.join("../origin"), &["log", "-3", "--reverse", "--format=%w(0,2)%s (%an)", "main"])?;
+    tell(&format!("$ git log -3 --reverse\n{log}"))
 }

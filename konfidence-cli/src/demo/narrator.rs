@@ -58,7 +58,18 @@ impl Narrator {
         for (name, text) in files {
             std::fs::write(folder.path().join(name), text).map_err(Failure::other)?;
         }
-        self.show(arguments, code, |command| _ = command.current_dir(folder.path())).await
+        self.run_offline(folder.path(), arguments, code).await
+    }
+
+    /// Runs a command that needs no server in `folder`.
+    pub(super) async fn run_offline(
+        &self,
+        folder: &std::path::Path,
+        arguments: &str,
+        code: i32,
+    ) -> Result<(), Failure> {
+        let path = std::env::var_os("PATH").map(|path| ("PATH", path));
+        self.show(arguments, code, |command| _ = command.current_dir(folder).envs(path)).await
     }
 
     async fn show(&self, arguments: &str, code: i32, prepare: impl FnOnce(&mut Command)) -> Result<(), Failure> {

@@ -1,5 +1,7 @@
 //! What `init`, `setup`, `push`, `diff`, `doctor` and `detach` do for a project that is released through git.
 
+pub(crate) mod apps;
+pub(crate) mod checkout;
 pub(crate) mod follow;
 pub(crate) mod init;
 pub(crate) mod setup;
@@ -38,11 +40,14 @@ pub(crate) fn program() -> GitProgram {
     GitProgram::default().allowing_plain(true)
 }
 
-/// Returns the DeploymentTarget through which the Stage in `namespace` is released by commits.
-pub(crate) async fn target_in(cluster: &Cluster, namespace: &str) -> Option<DeploymentTarget> {
+/// Returns the DeploymentTarget through which a Stage is released by commits.
+pub(crate) async fn target_of(cluster: &Cluster, namespace: &str, stage: &str) -> Option<DeploymentTarget> {
     let targets =
         Api::<DeploymentTarget>::namespaced(cluster.client.clone(), namespace).list(&ListParams::default()).await;
-    targets.ok()?.into_iter().find(|target| target.spec.type_ == GIT_TYPE)
+    let serves_it = |target: &DeploymentTarget| {
+        target.metadata.name.as_deref() == Some(stage) || target.spec.git.as_ref().is_none_or(|git| git.app.is_none())
+    };
+    targets.ok()?.into_iter().find(|target| target.spec.type_ == GIT_TYPE && serves_it(target))
 }
 
 async fn versions(reader: &Reader, vector: &str) -> Result<Versions, Failure> {
@@ -91,7 +96,7 @@ pub(crate) async fn examine(cluster: &Cluster, project: &Project) -> Result<Vec<
         let proof =
             proof.map(|versions| format!("{name} may push, and its fields have {}", project::vector_of(&versions)));
         findings.push(proof.map_err(|why| format!("{name}: {why}")));
-        if target_in(cluster, &project.namespace_of(stage)).await.and_then(|it| it.spec.git).as_ref()
+        if target_of(cluster, &project.namespace_of(stage), name).await.and_then(|it| it.spec.git).as_ref()
             != Some(&stage.target)
         {
             findings.push(Err(format!(

@@ -35,7 +35,12 @@ pub(crate) struct Plan<'a> {
 }
 
 /// Returns the stored Secret, with what the environment and the file say over it.
-async fn secret(cluster: &Cluster, project: &Project, ca_files: &[PathBuf]) -> Result<Secret, Failure> {
+pub(super) async fn secret(
+    cluster: &Cluster,
+    project: &Project,
+    url: &str,
+    ca_files: &[PathBuf],
+) -> Result<Secret, Failure> {
     let namespace = &project.installation.0;
     let stored = Api::<Secret>::namespaced(cluster.client.clone(), namespace).get_opt(&project.secret()).await;
     let mut data = stored.map_err(|error| cluster.failure(error))?.and_then(|secret| secret.data).unwrap_or_default();
@@ -45,7 +50,7 @@ async fn secret(cluster: &Cluster, project: &Project, ca_files: &[PathBuf]) -> R
     let url = if password.is_empty() && ["password", "githubAppID"].iter().any(|key| data.contains_key(*key)) {
         String::new()
     } else {
-        project.stages[0].target.url.clone()
+        url.into()
     };
     let ca = ca_files.iter().map(|file| read_certificates(file)).collect::<Result<Vec<_>, _>>()?.join("\n");
     let entries = [
@@ -65,6 +70,16 @@ async fn secret(cluster: &Cluster, project: &Project, ca_files: &[PathBuf]) -> R
         .map_err(Failure::other)
 }
 
+/// Refuses if the project's namespace, or one of its `stages`, belongs to another project.
+pub(super) async fn require_own(cluster: &Cluster, project: &Project, stages: Vec<String>) -> Result<(), Failure> {
+    for name in stages.iter().chain([&project.name]) {
+        if let Some(live) = Api::<Namespace>::all(cluster.client.clone()).get_opt(name).await? {
+            project.require_own(&live).map_err(|why| Failure::Refused(format!("{why}; nothing was changed")))?;
+        }
+    }
+    Ok(())
+}
+
 impl<'a> Plan<'a> {
     pub(crate) async fn new(
         cluster: &'a Cluster,
@@ -73,7 +88,7 @@ impl<'a> Plan<'a> {
         may_refresh: bool,
         may_read_pods: bool,
     ) -> Result<Self, Failure> {
-        let secret = secret(cluster, project, ca_files).await?;
+        let secret = secret(cluster, project, &project.stages[0].target.url, ca_files).await?;
         let grants = if may_refresh { project.optional_grants() } else { Vec::new() };
         let mut plan = Self {
             cluster,
@@ -85,11 +100,7 @@ impl<'a> Plan<'a> {
             summary: Vec::new(),
         };
         let namespaces = Api::<Namespace>::all(cluster.client.clone());
-        for name in project.stages.iter().map(|stage| project.namespace_of(stage)).chain([project.name.clone()]) {
-            if let Some(live) = namespaces.get_opt(&name).await? {
-                project.require_own(&live).map_err(|why| Failure::Refused(format!("{why}; nothing was changed")))?;
-            }
-        }
+        require_own(cluster, project, project.stages.iter().map(|stage| project.namespace_of(stage)).collect()).await?;
         for name in project.workload_namespaces(&cluster.store).await?.into_iter().filter(|_| may_read_pods) {
             plan.pod_namespaces.extend(namespaces.get_opt(&name).await?.map(|_| name));
         }
@@ -97,7 +108,7 @@ impl<'a> Plan<'a> {
             let name = landscape.name_any();
             let dropped = landscape.spec.namespace.filter(|_| project.stages.iter().all(|stage| stage.name != name));
             if let Some(namespace) = dropped
-                && super::target_in(cluster, &namespace).await.is_some()
+                && super::target_of(cluster, &namespace, &name).await.is_some()
             {
                 return Err(Failure::Refused(format!(
                     "the file no longer has the stage {name}: run `konfidence detach stage/{name}` first"
@@ -154,18 +165,18 @@ impl<'a> Plan<'a> {
                 .concat();
         Ok(self
             .cluster
-            .in_project(async |it| it.set_up_git(self.project, &self.versions, &objects, self).await)
+            .in_project(async |it| it.set_up_git(self.project, &self.versions, &objects, self.cluster).await)
             .await?)
     }
 }
 
-impl SetupHost for Plan<'_> {
+impl SetupHost for Cluster {
     async fn apply(&self, object: &Value) -> Result<(), PushesError> {
-        Ok(apply_value(self.cluster, object).await?)
+        Ok(apply_value(self, object).await?)
     }
 
     async fn author(&self) -> Result<Author, PushesError> {
-        Ok(self.cluster.author().await?)
+        Ok(Self::author(self).await?)
     }
 
     async fn pause(&self, duration: Duration) {

@@ -63,6 +63,7 @@ impl Rollback {
             project.roll_back(&stage.landscape, &stage.name, self.to.as_deref(), &request).await
         });
         let (endorsed, _) = rolling.await?;
+        endorsed.warnings.iter().map(|warning| format!("warning: {warning}")).for_each(complain);
         let promotion = &*endorsed.promotion;
         let message =
             format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);

@@ -1,10 +1,12 @@
 //! A simulated Argo CD for stages that are released through git. It reports the versions at the head, and deploys nothing.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures::future::join_all;
 use konfidence_registry::GitProgram;
-use konfidence_sdk::git::Remote;
 use konfidence_sdk::git::project::{Checkout, vector_of};
+use konfidence_sdk::git::{Git, Remote};
 use konfidence_types::git::GitTarget;
 use serde_json::{Value, json};
 
@@ -15,26 +17,44 @@ const POLL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(cluster: &Simulated) {
     let git = crate::git::program();
+    let mut synced = Synced::new();
     loop {
-        if let Err(error) = pass(cluster, &git).await {
+        if let Err(error) = pass(cluster, &git, &mut synced).await {
             tracing::warn!(%error, "a simulator will try again");
         }
         tokio::time::sleep(POLL).await;
     }
 }
 
-async fn pass(cluster: &Simulated, git: &GitProgram) -> Result<(), Failure> {
+/// By target, the head at which it was read, and the versions that its Applications were given.
+type Synced = BTreeMap<String, (String, Value)>;
+
+async fn pass(cluster: &Simulated, git: &GitProgram, synced: &mut Synced) -> Result<(), Failure> {
+    let mut due = Vec::new();
     for holder in cluster.list(&deployer::targets()).await? {
         let Ok(target) = serde_json::from_value::<GitTarget>(holder.data["spec"]["git"].clone()) else { continue };
         // The Stage reports a repository that cannot be read.
-        let Some(mut application) = application(git, &target).await else { continue };
-        for (namespace, name) in
-            target.observe.iter().filter_map(|name| name.strip_prefix("Application/")?.split_once('/'))
-        {
+        let Ok(head) = git.head(&Remote::new(&target.url, &target.branch), POLL).await else { continue };
+        let key = format!("{:?} {:?}", holder.metadata.uid, holder.metadata.generation);
+        due.extend(synced.get(&key).is_none_or(|(known, _)| *known != head).then_some((key, head, target)));
+    }
+    let applications = join_all(due.iter().map(|(_, _, target)| application(git, target))).await;
+    let mut namespaces = BTreeSet::new();
+    for ((key, head, target), application) in due.iter().zip(applications) {
+        let Some(mut application) = application else { continue };
+        let versions = json!([application["spec"], application["status"]["summary"]]);
+        let has_changed = target.app.is_none() || synced.get(key).is_none_or(|(_, known)| *known != versions);
+        let names = target.observe.iter().filter_map(|name| name.strip_prefix("Application/")?.split_once('/'));
+        for (namespace, name) in names.filter(|_| has_changed) {
             application["metadata"] = json!({"namespace": namespace, "name": name});
-            cluster.apply(&kind("", "v1", "Namespace", "namespaces"), json!({"metadata": {"name": namespace}})).await?;
+            if namespaces.insert(namespace) {
+                cluster
+                    .apply(&kind("", "v1", "Namespace", "namespaces"), json!({"metadata": {"name": namespace}}))
+                    .await?;
+            }
             cluster.apply(&kind("argoproj.io", "v1alpha1", "Application", "applications"), application.clone()).await?;
         }
+        synced.insert(key.clone(), (head.clone(), versions));
     }
     Ok(())
 }
@@ -46,14 +66,12 @@ async fn application(git: &GitProgram, target: &GitTarget) -> Option<Value> {
     let mut images = Vec::new();
     for field in &target.fields {
         let version = versions.get(&field.component)?.to_string();
-        match &field.image {
-            Some(image) => images.push(format!("{image}:{version}")),
-            None => sources.push(json!({"chart": field.component, "targetRevision": version})),
-        }
+        images.push(format!("{}:{version}", field.image.as_ref().unwrap_or(&field.component)));
+        sources.push(json!({"chart": field.component, "targetRevision": version}));
     }
     let phase = if vector_of(&versions).contains("broken") { "Failed" } else { "Succeeded" };
     Some(json!({
-        "spec": {"sources": sources, "syncPolicy": {"automated": {}}},
+        "spec": {"sources": sources, "destination": {"name": "in-cluster"}, "syncPolicy": {"automated": {}}},
         "status": {
             "sync": {"status": "Synced", "revision": checkout.head, "comparedTo": {"sources": sources}},
             "health": {"status": "Healthy"},

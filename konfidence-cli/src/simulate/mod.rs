@@ -59,8 +59,9 @@ pub(crate) struct Simulators {
 
     /// Promote through git, with a simulated Argo CD that reports what the repository has
     ///
-    /// Nothing is deployed. The sync of a version with `broken` in it fails.
-    #[arg(long = "simulate-git", conflicts_with = "argocd", requires = "with_registry")]
+    /// Nothing is deployed. The sync of a version with `broken` in it fails. A repository on this machine needs --git-plain or
+    /// --with-registry.
+    #[arg(long = "simulate-git", conflicts_with = "argocd")]
     pub(crate) git: bool,
 }
 

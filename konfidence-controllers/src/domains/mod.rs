@@ -25,6 +25,7 @@ mod deployer;
 mod entry;
 mod git;
 mod history;
+mod kubeconfig;
 mod landscape;
 mod notification;
 mod parts;
@@ -36,6 +37,8 @@ mod upgrade;
 
 use entry::Assemble;
 pub use entry::{Context, Entry, Flags, parser};
+#[doc(hidden)]
+pub use git::clusters::WatchedClusters;
 pub use parts::Parts;
 
 /// All domains. Their order is that of help texts, and of the facts in an explanation.

@@ -2,10 +2,11 @@
 //!
 //! One at a time, each push would make all the others lose their race, and fifty releases would need over a thousand decisions.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use konfidence_sdk::git::{Commit, GitError, Remote};
+use konfidence_sdk::git::{Commit, Files, GitError, Remote};
 use tokio::sync::{OwnedMutexGuard, oneshot, watch};
 
 use super::mirror::Mirror;
@@ -23,6 +24,8 @@ pub(super) struct Branch {
     waiting: Mutex<(Vec<Waiting>, Instant)>,
     /// The number of pushes that have lost a race and have not been repeated.
     losers: watch::Sender<usize>,
+    /// By commit, the paths of the reads that wait for the clone.
+    reading: Mutex<BTreeMap<String, BTreeSet<String>>>,
 }
 
 /// Returns whether `next` can follow `earlier` unchanged. An empty commit is meant to make other pushes fail, so it goes alone.
@@ -38,6 +41,7 @@ impl Branch {
             mirror: Arc::new(Mirror::new(remote).into()),
             waiting: Mutex::new((Vec::new(), Instant::now())),
             losers: watch::Sender::new(0),
+            reading: Mutex::default(),
         }
     }
 
@@ -45,6 +49,16 @@ impl Branch {
         let mut mirror = self.mirror.clone().lock_owned().await;
         mirror.prepare().await?;
         Ok(mirror)
+    }
+
+    /// Reads files. The first of the callers that wait looks up and fetches those of all.
+    pub(super) async fn read(&self, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        lock(&self.reading).entry(commit.into()).or_default().extend(paths.iter().cloned());
+        let mirror = self.mirror().await;
+        let all = Vec::from_iter(lock(&self.reading).remove(commit).unwrap_or_default());
+        let mut mirror = mirror?;
+        mirror.prefetch(commit, &all).await?;
+        mirror.read(commit, paths).await
     }
 
     pub(super) async fn push(&self, commit: &Commit) -> Pushed {

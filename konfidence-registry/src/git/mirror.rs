@@ -22,6 +22,21 @@ const FETCH: [&str; 6] = ["fetch", "--quiet", "--depth=1", "--no-tags", "--filte
 /// The mode and the object id of each path.
 type Entries = BTreeMap<String, (String, String)>;
 
+/// The mode and the object id of a path in one commit, if that has it.
+type Lookup = Result<Option<(String, String)>, GitError>;
+
+/// Maximum number of paths in one command line.
+const MAX_PATHS: usize = 500;
+
+fn is_link(mode: &str) -> bool {
+    ["120000", "160000"].contains(&mode)
+}
+
+/// Returns the folders above `path`, and that itself.
+fn ancestry(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').map(|(end, _)| &path[..end]).chain([path])
+}
+
 pub(super) struct Mirror {
     remote: Remote,
     /// It is taken out while git runs. So a run that is cancelled takes the clone with it, and leaves no lock file behind.
@@ -29,6 +44,12 @@ pub(super) struct Mirror {
     /// The head, and when the request that showed it began.
     head: Option<(Instant, String)>,
     commits: BTreeSet<String>,
+    /// Those whose history has been fetched. A shallow fetch cuts that off again.
+    deepened: BTreeSet<String>,
+    /// The last failure to fetch the head, and when it ended. The callers that have waited for it share it.
+    outage: Option<(Instant, GitError)>,
+    /// What each path is in the commits in which it was looked up last, newest first.
+    lookups: BTreeMap<String, Vec<(String, Lookup)>>,
     /// The object ids and the texts of each path that were read last, newest first. A release reads two versions.
     texts: BTreeMap<String, Vec<(String, String)>>,
     /// The size of the texts that were read and are no longer kept. The clone still has them.
@@ -53,6 +74,9 @@ impl Mirror {
             folder: None,
             head: None,
             commits: BTreeSet::new(),
+            deepened: BTreeSet::new(),
+            outage: None,
+            lookups: BTreeMap::new(),
             texts: BTreeMap::new(),
             garbage: 0,
         }
@@ -73,7 +97,7 @@ impl Mirror {
             file.and_then(|mut file| writeln!(file, "{text}")).map_err(scratch_failure)?;
         }
         command::run(&self.remote, folder.path(), &["init", "--quiet", "--bare", "--template="], "").await??;
-        *self = Self { folder: Some(folder), ..Self::new(&self.remote) };
+        *self = Self { folder: Some(folder), outage: self.outage.take(), ..Self::new(&self.remote) };
         Ok(())
     }
 
@@ -97,44 +121,94 @@ impl Mirror {
         if let Some(head) = self.known_head(not_before) {
             return Ok(head);
         }
+        if let Some((_, error)) = self.outage.as_ref().filter(|(at, _)| *at >= not_before) {
+            return Err(error.clone());
+        }
         let began = Instant::now();
         let branch = format!("+refs/heads/{}:refs/fetched", self.remote.branch);
-        self.git(&[&FETCH[..], &[&branch]].concat(), "").await?;
+        self.deepened.clear();
+        let fetched = self.git(&[&FETCH[..], &[&branch]].concat(), "").await;
+        self.outage = fetched.clone().err().map(|error| (Instant::now(), error));
+        fetched?;
         let head = self.git(&["rev-parse", "refs/fetched"], "").await?.trim().to_owned();
         self.commits.insert(head.clone());
         self.head = Some((began, head.clone()));
         Ok(head)
     }
 
-    /// Returns the entries of `paths` and of the folders above them.
-    async fn entries(&mut self, commit: &str, paths: &[String]) -> Result<Entries, GitError> {
+    async fn tree(&mut self, options: &str, commit: &str, paths: &[&str]) -> Result<Entries, GitError> {
         require_id(commit)?;
         if !self.commits.contains(commit) {
+            self.deepened.clear();
             self.git(&[&FETCH[..], &[commit]].concat(), "").await?;
             self.commits.insert(commit.into());
         }
-        let wanted: Vec<_> = paths
-            .iter()
-            .flat_map(|path| path.match_indices('/').map(|(end, _)| &path[..end]).chain([&**path]))
-            .collect();
-        let mut entries = Entries::new();
-        for entry in self.git(&[&["ls-tree", "-zt", commit, "--"], &*wanted].concat(), "").await?.split('\0') {
-            let [mode, _, id, path] = entry.splitn(4, [' ', '\t']).collect::<Vec<_>>()[..] else { continue };
-            if ["120000", "160000"].contains(&mode) && wanted.contains(&path) {
-                return Err(GitError::Refused(format!(
-                    "{path} is a symbolic link or a submodule; name the file itself"
-                )));
+        let listed = self.git(&[&["ls-tree", options, commit, "--"], paths].concat(), "").await?;
+        let entries = listed.split('\0').filter_map(|entry| {
+            let [mode, _, id, path] = entry.splitn(4, [' ', '\t']).collect::<Vec<_>>()[..] else { return None };
+            Some((path.into(), (mode.into(), id.into())))
+        });
+        Ok(entries.collect())
+    }
+
+    pub(super) async fn list(&mut self, commit: &str, folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
+        let entries =
+            self.tree("-zr", commit, &Vec::from_iter(Some(folder).filter(|folder| !folder.is_empty()))).await?;
+        Ok(entries.into_iter().map(|(path, (mode, _))| (path, is_link(&mode))).collect())
+    }
+
+    fn lookup(&self, commit: &str, path: &str) -> Option<&Lookup> {
+        self.lookups.get(path)?.iter().find(|(known, _)| known == commit).map(|(_, lookup)| lookup)
+    }
+
+    /// Looks up those of `paths` that are not known for `commit` yet.
+    async fn look_up(&mut self, commit: &str, paths: &[String]) -> Result<(), GitError> {
+        let unknown: Vec<_> = paths.iter().filter(|path| self.lookup(commit, path).is_none()).collect();
+        for paths in unknown.chunks(MAX_PATHS) {
+            let wanted: BTreeSet<_> = paths.iter().flat_map(|path| ancestry(path)).collect();
+            let entries = self.tree("-zt", commit, &Vec::from_iter(wanted)).await?;
+            for &path in paths {
+                let lookup = match ancestry(path).find(|part| entries.get(*part).is_some_and(|(mode, _)| is_link(mode)))
+                {
+                    Some(link) => Err(GitError::Refused(format!(
+                        "{link} is a symbolic link or a submodule; name the file itself"
+                    ))),
+                    None => Ok(entries.get(path).cloned()),
+                };
+                let kept = self.lookups.entry(path.clone()).or_default();
+                kept.truncate(2);
+                kept.insert(0, (commit.into(), lookup));
             }
-            entries.insert(path.into(), (mode.into(), id.into()));
         }
-        Ok(entries)
+        Ok(())
+    }
+
+    async fn entries(&mut self, commit: &str, paths: &[String]) -> Result<Entries, GitError> {
+        self.look_up(commit, paths).await?;
+        let found = paths.iter().filter_map(|path| Some((path, self.lookup(commit, path)?.clone().transpose()?)));
+        found.map(|(path, entry)| Ok((path.clone(), entry?))).collect()
+    }
+
+    /// Fetches the blobs of `paths` with one request, where git would send one for each.
+    pub(super) async fn prefetch(&mut self, commit: &str, paths: &[String]) -> Result<(), GitError> {
+        self.look_up(commit, paths).await?;
+        let unread = paths.iter().filter_map(|path| {
+            let (mode, id) = self.lookup(commit, path)?.clone().ok()??;
+            let is_known = self.texts.get(path).into_iter().flatten().any(|(known, _)| *known == id);
+            (mode != "040000" && !is_known).then_some(id + "\n")
+        });
+        let unread: Vec<_> = unread.collect();
+        if unread.len() > 1 {
+            let fetch = "-c fetch.negotiationAlgorithm=noop fetch --quiet --no-tags --filter=blob:none --stdin origin";
+            // A host without filters has sent all blobs already, and refuses this.
+            _ = self.git(&fetch.split(' ').collect::<Vec<_>>(), &unread.concat()).await;
+        }
+        Ok(())
     }
 
     pub(super) async fn read(&mut self, commit: &str, paths: &[String]) -> Result<Files, GitError> {
         let mut files = Files::new();
-        for (path, (mode, id)) in
-            self.entries(commit, paths).await?.into_iter().filter(|(path, _)| paths.contains(path))
-        {
+        for (path, (mode, id)) in self.entries(commit, paths).await? {
             let text = self.text(&path, &mode, id).await?;
             files.insert(path, text);
         }
@@ -156,7 +230,10 @@ impl Mirror {
     pub(super) async fn log(&mut self, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         [from, to].into_iter().try_for_each(require_id)?;
         let depth = format!("--depth={}", MAX_LOG + 1);
-        self.git(&[&FETCH[..], &[&depth, from, to]].concat(), "").await?;
+        if !self.deepened.contains(from) || !self.deepened.contains(to) {
+            self.git(&[&FETCH[..], &[&depth, from, to]].concat(), "").await?;
+            self.deepened.extend([from, to].map(str::to_owned));
+        }
         self.commits.extend([from, to].map(str::to_owned));
         // No message and no name of a file has a NUL, and only one between two commits is followed by another.
         let options = [
@@ -180,13 +257,15 @@ impl Mirror {
             commit.files = files.lines().filter(|file| !file.is_empty()).map(str::to_owned).collect();
             Some(commit)
         });
-        Ok(commits.collect())
+        let commits: Vec<_> = commits.collect();
+        self.commits.extend(commits.iter().map(|commit| commit.id.clone()));
+        Ok(commits)
     }
 
     /// Stores a commit without an index, so that its cost does not grow with the number of files.
     async fn store(&mut self, commit: &Commit, parent: &str) -> Result<String, GitError> {
         let Commit { author, message, files, .. } = commit;
-        let entries = self.entries(parent, &files.keys().cloned().collect::<Vec<_>>()).await?;
+        let entries = self.entries(&commit.parent, &files.keys().cloned().collect::<Vec<_>>()).await?;
         let author = author.replace('\n', " ");
         let mut script = format!(
             "commit refs/made\nmark :1\ncommitter {author} now\ndata {}\n{message}\nfrom {parent}\n",

@@ -105,7 +105,15 @@ impl Git for GitProgram {
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
-        self.mirror(remote).await?.read(commit, paths).await
+        self.branch(remote).await?.read(commit, paths).await
+    }
+
+    async fn list(&self, remote: &Remote, commit: &str, folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
+        self.mirror(remote).await?.list(commit, folder).await
+    }
+
+    async fn comment(&self, remote: &Remote, number: u64, text: &str) -> Result<(), GitError> {
+        self.on_host(remote, async |host| host.comment(number, text).await).await
     }
 
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {

@@ -4,7 +4,7 @@
 //! wake the Stage that waits for its name (R4).
 
 use futures::future::BoxFuture;
-use konfidence_sdk_core::internal::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from};
+use konfidence_sdk_core::internal::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from, is_of_app};
 use konfidence_sdk_core::kernel::{self, Changed, Reader, keys};
 use konfidence_sdk_core::store::{Index, Key, Namespace, Object, Query, StoreError};
 use konfidence_types::delivery::{
@@ -132,6 +132,12 @@ pub(super) async fn by_namespace(read: &Read<'_>, changed: &Changed<Namespace>) 
 
 pub(super) async fn by_target(read: &Read<'_>, changed: &Changed<DeploymentTarget>) -> Found {
     let namespace = changed.key.namespace();
+    // Each write of an app's record comes here, and concerns no other app.
+    if let Some(target) = changed.readable().filter(|target| is_of_app(target)) {
+        let is_judged = target.status.as_ref().is_some_and(|it| it.observed_generation == target.metadata.generation);
+        let targets = (!is_judged).then(|| Unit::Targets(namespace.to_owned()));
+        return Ok(targets.into_iter().chain([stage(namespace, changed.key.name())]).collect());
+    }
     let mut units = stages_in(read, namespace).await?;
     units.insert(Unit::Targets(namespace.to_owned()));
     let deployments = read.list(&Query::<VectorDeployment>::within(namespace)).await?;

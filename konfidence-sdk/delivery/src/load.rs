@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::stages::{application_target, git_target};
+use konfidence_sdk_core::internal::stages::{application_target, git_target, targets_of};
 use konfidence_sdk_core::internal::{VECTOR_ID_HASH, split_vector_id};
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
 use konfidence_sdk_core::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
@@ -94,7 +94,7 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         deployments: BTreeMap::new(),
         activations: children(read, &key).await?,
         route: read.optional().get(&Key::new(namespace, route_name(name))).await?,
-        targets: read.list(&Query::within(namespace)).await?,
+        targets: targets_of(read, &*stage).await?,
         gateways: BTreeMap::new(),
         hosts: HostsView::default(),
         active_slices: Vec::new(),

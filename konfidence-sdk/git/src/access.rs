@@ -6,7 +6,8 @@ use konfidence_types::git::{GitAccess, GitField, GitTarget};
 
 use crate::fault::Fault;
 use crate::observe::Name;
-use crate::{Credentials, fields};
+use crate::observe::apps::Kubeconfigs;
+use crate::{Credentials, fields, glob};
 
 /// Returns the host, without its port, and the path of a repository. They are the same for its HTTPS and SSH URLs.
 pub(crate) fn identity(url: &str) -> (String, String) {
@@ -23,7 +24,7 @@ pub(crate) fn origin(url: &str) -> &str {
 }
 
 /// Refuses a target whose texts could mean something else to git.
-pub(crate) fn validate(target: &GitTarget) -> Result<(), Fault> {
+pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
     let GitTarget { url, branch, .. } = target;
     let has_scheme = ["https://", "http://", "file:///"].iter().any(|scheme| url.starts_with(scheme));
     if !has_scheme || origin(url).contains('@') || url.contains(|letter: char| letter <= ' ' || "?#\\".contains(letter))
@@ -59,6 +60,12 @@ pub(crate) fn validate(target: &GitTarget) -> Result<(), Fault> {
             "the message has an unknown placeholder; use {action}, {stage} or {versions}".into(),
         ));
     }
+    Ok(())
+}
+
+/// Also refuses one that lacks fields, or objects to observe.
+pub(crate) fn validate(target: &GitTarget) -> Result<(), Fault> {
+    validate_texts(target)?;
     if target.fields.is_empty() || target.observe.is_empty() {
         return Err(Fault::Target("a stage needs a field, and an Application or an object of Flux to observe".into()));
     }
@@ -71,7 +78,9 @@ pub(crate) fn admit<'a>(target: &GitTarget, allowed: &'a [GitAccess], project: &
     let access = allowed.iter().find(|access| access.url == target.url && access.branch == target.branch);
     let access = access.ok_or_else(|| refusal(format!("write the branch {} of {}", target.branch, target.url)))?;
     for file in target.fields.iter().map(|field| &field.file) {
-        if !access.paths.iter().any(|path| path == file || (path.ends_with('/') && file.starts_with(path))) {
+        if !access.patterns.iter().any(|pattern| glob::find(pattern, file).is_some())
+            && !access.paths.iter().any(|path| path == file || (path.ends_with('/') && file.starts_with(path)))
+        {
             return Err(refusal(format!("write {file}")));
         }
     }
@@ -122,4 +131,14 @@ pub fn credentials(secret: &Secret, url: &str) -> Result<Credentials, String> {
         signing_key: text("signingKey"),
         provider: text("provider"),
     })
+}
+
+/// Returns the clusters that a project's Secret grants, each under the key `cluster.NAME`.
+pub(crate) fn kubeconfigs(secret: &Secret) -> Kubeconfigs {
+    let entries = secret.data.iter().flatten();
+    entries
+        .filter_map(|(key, value)| {
+            Some((key.strip_prefix("cluster.")?.into(), String::from_utf8_lossy(&value.0).into()))
+        })
+        .collect()
 }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::retried::RetriedJob;
-use konfidence_sdk_core::internal::stages::git_target;
+use konfidence_sdk_core::internal::stages::{git_target, is_of_app};
 use konfidence_sdk_core::kernel::ApiVerb::{Get, Patch};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, NoCheck, Plan, domain_store,
+    keys,
 };
-use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError, Strict};
+use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
 use konfidence_types::{Landscape, VectorPromotion, VectorTemplate};
 
@@ -54,6 +55,8 @@ pub enum Action {
     Report,
     /// Notes on the VectorTemplate which versions later vectors leave out.
     LeaveOut,
+    /// Notes on the Stage of an app what git has, and asks for the adoption of another writer's commit.
+    NoteGit,
 }
 
 /// Work that runs in the background.
@@ -64,6 +67,22 @@ pub enum Effect {
     Exchange(Key<DeliveredStage>, Box<Exchange>),
     /// The read of a vector.
     ReadVector(Key<DeliveredStage>, ReadVector),
+    /// A request to Argo CD or Flux in another cluster.
+    Nudge(Box<Nudge>),
+}
+
+/// A patch for an object in the cluster of a kubeconfig.
+#[derive(Clone, PartialEq)]
+pub struct Nudge {
+    pub(crate) kubeconfig: String,
+    pub(crate) kind: kube::core::ApiResource,
+    pub(crate) patch: serde_json::Value,
+}
+
+impl std::fmt::Debug for Nudge {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Nudge").field("patch", &self.patch).finish_non_exhaustive()
+    }
 }
 
 /// The last job of each sort, with what it was asked.
@@ -71,6 +90,8 @@ pub enum Effect {
 pub struct Memory {
     pub(crate) exchange: Option<(Exchange, RetriedJob<Arc<Answer>, Fault>)>,
     pub(crate) reading: Option<(ReadVector, RetriedJob<Contents, Fault>)>,
+    pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
+    nudges: Vec<konfidence_sdk_core::kernel::Job<()>>,
 }
 
 impl Domain for GitReleases {
@@ -86,7 +107,7 @@ impl Domain for GitReleases {
     type Memory = Memory;
 
     async fn load(&self, read: &Read<'_>, key: &Self::Key, memory: &Memory) -> Result<Snapshot, StoreError> {
-        load::load(read, self.cluster.get().map(|store| &**store), &self.settings, key, memory).await.map(Snapshot)
+        load::load(self, read, key, memory).await.map(Snapshot)
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
@@ -119,6 +140,13 @@ impl Domain for GitReleases {
                 let job = RetriedJob::start(&self.background, key, before, exchange.clone().run(self.git.clone()));
                 memory.exchange = Some((*exchange, job));
             }
+            Effect::Nudge(nudge) => {
+                memory.nudges.retain(konfidence_sdk_core::kernel::Job::is_running);
+                if let Some(clusters) = self.clusters.clone() {
+                    let sending = async move { clusters.nudge(&nudge.kubeconfig, &nudge.kind, &nudge.patch).await };
+                    memory.nudges.push(self.background.spawn([], sending));
+                }
+            }
             Effect::ReadVector(key, reading) => {
                 let before = memory.reading.as_ref().filter(|(last, _)| *last == reading).map(|(_, job)| job);
                 let job = RetriedJob::start(&self.background, key, before, reading.clone().run(self.vectors.clone()));
@@ -130,6 +158,10 @@ impl Domain for GitReleases {
 
     fn decided(memory: &mut Memory, snapshot: &Snapshot, now: Timestamp) {
         let Some(view) = &snapshot.0 else { return };
+        if let Some(app) = &view.app {
+            app.grants.note_round(app.next_round(now));
+            memory.promotion.clone_from(&view.promotion);
+        }
         if let (Some((_, job)), Some((_, seen))) = (&mut memory.exchange, &view.exchange) {
             job.decided(seen, now);
         }
@@ -139,9 +171,16 @@ impl Domain for GitReleases {
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
-        kinds.kind(of_landscape::<DeliveredStage>().verbs([Patch]));
-        kinds.kind(of_landscape::<DeploymentTarget>().writing_status());
-        kinds.kind(of_landscape::<VectorDeployment>().writing_status());
+        let stage = KindUse::<DeliveredStage, Self>::watched(|read, it| Box::pin(stages_of(read, it.key.clone())));
+        kinds.kind(stage.verbs([Get, Patch]));
+        let target = KindUse::<DeploymentTarget, Self>::watched(|read, it| {
+            Box::pin(stages_of(read, Key::new(it.key.namespace(), it.key.name())))
+        });
+        kinds.kind(target.verbs([Get]).writing_status());
+        let deployment = KindUse::<VectorDeployment, Self>::watched(|_, it| {
+            keys(load::stage_of(Some(it.key.name())).into_iter().map(|stage| Key::new(it.key.namespace(), stage)))
+        });
+        kinds.kind(deployment.indexed([load::DEPLOYMENTS_BY_STAGE]).verbs([Get]).writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.settings.namespace));
         kinds.kind::<Strict<VectorPromotion>>(KindUse::live());
         kinds.kind::<Strict<VectorTemplate>>(KindUse::live().writing_status());
@@ -155,14 +194,13 @@ impl Domain for GitReleases {
     }
 }
 
-/// Returns the row of a kind whose changes affect the Stage in their namespace.
-fn of_landscape<K: Object>() -> KindUse<K, GitReleases> {
-    KindUse::<K, GitReleases>::watched(|read, changed| Box::pin(stages_in(read, changed.key.namespace()))).verbs([Get])
-}
-
-async fn stages_in(read: &Read<'_>, namespace: &str) -> Result<Keys<GitReleases>, StoreError> {
-    if git_target(&read.list(&Query::within(namespace)).await?).is_none() {
-        return Ok(Keys::<GitReleases>::new());
+/// Returns the app of this name, or else the Stages of a namespace that has one target for all.
+async fn stages_of(read: &Read<'_>, key: Key<DeliveredStage>) -> Result<Keys<GitReleases>, StoreError> {
+    let namespace = key.namespace();
+    if read.get(&Key::<DeploymentTarget>::new(namespace, key.name())).await?.found().is_some_and(|it| is_of_app(it))
+        || git_target(&read.list(&Query::within(namespace)).await?).is_none_or(is_of_app)
+    {
+        return Ok([key].into());
     }
     Ok(read
         .list(&Query::<DeliveredStage>::within(namespace))

@@ -18,7 +18,9 @@
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
+use jiff::SignedDuration;
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::NoEvents;
 use konfidence_sdk_core::kernel::{Background, Reconciler};
@@ -32,6 +34,8 @@ mod evidence;
 mod exchange;
 mod fault;
 mod fields;
+mod glob;
+mod grants;
 mod load;
 mod observe;
 mod port;
@@ -47,11 +51,12 @@ pub use konfidence_sdk_core::internal::deployers::Settings;
 pub use konfidence_sdk_core::internal::deployers::source::VectorSource;
 #[doc(hidden)]
 pub use load::Snapshot;
+pub use observe::cache::ClusterCache;
 #[doc(hidden)]
 pub use observe::kinds;
 pub use port::{
-    Commit, Credentials, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState, Remote,
-    check_conformance,
+    Clusters, Commit, Credentials, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState,
+    Remote, check_conformance,
 };
 
 /// The domain that releases the vector of each Stage whose DeploymentTarget has the type `konfidence.cloud/git`.
@@ -62,12 +67,36 @@ pub struct GitReleases {
     vectors: Option<VectorSource>,
     cluster: Arc<OnceLock<Arc<dyn ClusterStore>>>,
     background: Background<Key<DeliveredStage>>,
+    clusters: Option<Arc<dyn Clusters>>,
+    grants: Arc<grants::SharedGrants>,
+    interval: SignedDuration,
 }
 
 impl GitReleases {
     /// Returns the domain over `git`. The namespace of `settings` has the Secrets with the credentials.
     pub fn new(git: Arc<dyn Git>, settings: Settings) -> Self {
-        Self { git, settings, vectors: None, cluster: Arc::default(), background: Background::default() }
+        Self {
+            git,
+            settings,
+            vectors: None,
+            cluster: Arc::default(),
+            background: Background::default(),
+            clusters: None,
+            grants: Arc::default(),
+            interval: SignedDuration::from_secs(20),
+        }
+    }
+
+    /// Sets how the clusters of apps are read. Without that, the Stage of an app stays `Unknown`.
+    #[must_use]
+    pub fn with_clusters(self, clusters: Arc<dyn Clusters>) -> Self {
+        Self { clusters: Some(clusters), ..self }
+    }
+
+    /// Sets how often git is read for apps, from a second to a minute. The default is 20 seconds.
+    #[must_use]
+    pub fn with_interval(self, interval: Duration) -> Self {
+        Self { interval: SignedDuration::from_secs(interval.as_secs().clamp(1, 60).cast_signed()), ..self }
     }
 
     /// Sets where vectors are read. Without that, only those of the form `git//versions:web=1.2.0` can be released.

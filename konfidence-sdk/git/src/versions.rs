@@ -8,13 +8,12 @@ use std::fmt;
 
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
+use konfidence_sdk_core::internal::doubts::VERSIONS;
 use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
-
-const IN_GIT: &str = "git//versions:";
 
 /// The tag or chart version of a component, and its digest. Either is empty if it is not known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +35,19 @@ impl fmt::Display for Version {
 pub fn vector_of(versions: &Versions) -> String {
     let entries: Vec<_> =
         versions.iter().map(|(name, version)| format!("{name}={version}").replace("@sha256:", "@")).collect();
-    format!("{IN_GIT}{}", entries.join(","))
+    format!("{VERSIONS}{}", entries.join(","))
+}
+
+/// Returns the vector that `values` stand for, if a Stage can have it.
+pub(crate) fn adoptable(
+    fields: &[konfidence_types::git::GitField],
+    values: &crate::fields::Values,
+) -> Result<String, Fault> {
+    let vector = vector_of(&crate::fields::versions(fields, values)?);
+    if vector.len() > 4096 {
+        return Err(Fault::Versions("its versions have more than 4,096 characters together; split the app".into()));
+    }
+    Ok(vector)
 }
 
 /// Returns `COMPONENT=TAG`, by which an approver names a hotfix.
@@ -47,7 +58,7 @@ pub(crate) fn name_of_hotfix(component: &str, version: &str) -> String {
 
 /// Returns the versions in a vector's name, if it has that form.
 pub fn versions_in_name(vector: &str) -> Option<Versions> {
-    let entries = vector.strip_prefix(IN_GIT)?.split(',').map(|entry| {
+    let entries = vector.strip_prefix(VERSIONS)?.split(',').map(|entry| {
         let (name, version) = entry.split_once('=')?;
         let (tag, digest) =
             version.split_once('@').map_or((version, String::new()), |(tag, hex)| (tag, format!("sha256:{hex}")));

@@ -254,7 +254,19 @@ impl<'a> Entry<'a> {
             #[cfg(feature = "policy")]
             policies: &self.policies(),
         };
-        releases.go_back(self.project, target, &rollback, &request.author, &request.comment).await
+        let warning = self.rollback_warning(target).await;
+        let mut endorsed = releases.go_back(self.project, target, &rollback, &request.author, &request.comment).await?;
+        endorsed.warnings.extend(warning);
+        Ok(endorsed)
+    }
+
+    /// Returns what a rollback through git leaves undone. A Stage that cannot be read holds up no rollback.
+    async fn rollback_warning(&self, target: &TargetRef) -> Option<String> {
+        let holder = self.place(&target.landscape, &target.name).await.ok()?.git;
+        #[cfg(feature = "git")]
+        return crate::git::project::rollback_warning(&*holder?);
+        #[cfg(not(feature = "git"))]
+        holder.and(None)
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use konfidence_sdk_core::internal::marks::apps::OFFER;
 use konfidence_sdk_core::internal::marks::{GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_rolled_back};
-use konfidence_sdk_core::internal::stages::namespace_of;
+use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_TYPE, RECORD_TAGS};
@@ -14,7 +15,7 @@ use super::ProjectError;
 use super::entry::Entry;
 use crate::kernel::Reader;
 use crate::promotion::{Phase, split_vector};
-use crate::store::{Key, Query, StoreError};
+use crate::store::{Key, StoreError};
 
 const CAN_PUSH: bool = cfg!(all(feature = "application", feature = "delivery", feature = "policy"));
 
@@ -68,7 +69,8 @@ impl Entry<'_> {
     pub(super) async fn is_through_git(&self) -> Result<bool, StoreError> {
         match self.store.get(&Key::<VectorTemplate>::new(self.project, "git")).await {
             Err(StoreError::Forbidden { .. }) => Ok(false),
-            found => Ok(found?.is_some_and(|template| template.has(&RECORD_TAGS))),
+            found => Ok(found?
+                .is_some_and(|template| template.has(&RECORD_TAGS) || template.spec.upload_target == "git//versions")),
         }
     }
 
@@ -86,7 +88,8 @@ impl Entry<'_> {
         let read = Reader::cached(&*self.store);
         let Some(namespace) = namespace_of(&read, self.project, landscape).await? else { return Ok(()) };
         place.stage = read.get(&Key::<Stage>::new(&namespace, name)).await?.present().cloned();
-        let targets = read.list(&Query::<DeploymentTarget>::within(namespace)).await?.items;
+        let Some(stage) = &place.stage else { return Ok(()) };
+        let targets = targets_of(&read, &**stage).await?.items;
         place.git = targets.into_iter().find(|target| target.spec.type_ == GIT_TYPE);
         Ok(())
     }
@@ -109,6 +112,8 @@ impl Entry<'_> {
                 format!("{}/{} has rolled this vector back before", spec.target.landscape, spec.target.name);
             risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
         }
+        let doubts = promotion.value(&OFFER).unwrap_or_default().doubts.into_iter();
+        risks.extend(doubts.map(|statement| Risk { statement, names: Vec::new(), is_hotfix: false }));
         if let Some(holder) = &target.git {
             require("git", cfg!(feature = "git"), &spec.target)?;
             #[cfg(feature = "git")]

@@ -34,6 +34,7 @@ pub(crate) struct State {
     pub(crate) refuses_merges: bool,
     pub(crate) has_drafts: bool,
     pub(crate) cancellations: usize,
+    pub(crate) comments: usize,
     pub(crate) last_branch: String,
     pub(crate) last_message: String,
     merged: BTreeSet<u64>,
@@ -66,10 +67,13 @@ impl Host {
 
     /// Squashes the open pull request.
     pub(crate) fn merge(&self) {
-        let Some(request) = self.open_request() else { return };
-        let files = block_on(self.git.read(&remote(), &request.head, &[FILE.into()])).unwrap();
-        self.git.commit("main", FILE, &files[FILE]);
-        self.decline();
+        self.open_request().inspect(|request| self.squash(request, FILE));
+    }
+
+    pub(crate) fn squash(&self, request: &PullRequest, file: &str) {
+        let files = block_on(self.git.read(&remote(), &request.head, &[file.into()])).unwrap();
+        self.git.commit("main", file, &files[file]);
+        block_on(self.git.close(&remote(), request.number)).unwrap();
         self.state().merged.insert(request.number);
     }
 }
@@ -116,6 +120,11 @@ impl Git for Host {
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
         self.answer()?.close(remote, number).await
     }
+    async fn comment(&self, _: &Remote, _: u64, _: &str) -> Result<(), GitError> {
+        self.state().comments += 1;
+        Ok(())
+    }
+
     async fn auto_merge(&self, _: &Remote, _: &PullRequest) -> Result<(), GitError> {
         if self.state().refuses_merges {
             return Err(GitError::Refused("a review is missing".into()));

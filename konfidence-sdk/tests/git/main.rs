@@ -4,6 +4,7 @@
 
 mod generated;
 mod host;
+mod patterns;
 mod proposals;
 mod statuses;
 mod world;

@@ -124,7 +124,8 @@ pub struct ServedIn {
     /// Name of its Landscape.
     #[schemars(length(max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$"))]
     pub landscape: String,
-    /// Name of the Stage.
+    /// Name of the Stage. Absent: the name of the Stage that waits, so that one policy covers all apps of a landscape.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 49), regex(pattern = LABEL))]
     pub name: String,
     /// For how long the vector must be active and ready there without a break. Absent: a moment is enough.

@@ -58,6 +58,8 @@ policies:
       message: the annotation konfidence.cloud/overrules has at most 8192 bytes; use `konfidence promote`
     - reserved: counting attempts, failures and corrections
       when: "['attempt', 'failures', 'corrections'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    - reserved: declaring an adoption from git, or what a promotion was offered to replace,
+      when: "['adoption', 'offer'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
     - reserved: giving a promotion a clearance, or calling it automatic,
       when: "['clearance', 'automatic'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
     - expression: >-
@@ -241,7 +243,8 @@ policies:
     - reserved: what the policies of a Stage record on it
       when: >-
         ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back',
-        'journal', 'outdated', 'recalled', 'returned', 'unproven', 'active-checks', 'activated', 'attended', 'taken-back']
+        'journal', 'outdated', 'recalled', 'returned', 'unproven', 'active-checks', 'activated', 'attended', 'taken-back',
+        'in-git', 'adoption']
         .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
     - action: retrying an aborted rollout
       needs: approve

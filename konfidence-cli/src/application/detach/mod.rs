@@ -78,7 +78,7 @@ impl Detach {
         let place = self.locate().await?;
         let name = place.key.name();
         let namespace = place.key.namespace();
-        if crate::git::target_in(&place.hub, namespace).await.is_some() {
+        if crate::git::target_of(&place.hub, namespace, name).await.is_some() {
             if !self.dry_run {
                 place.hub.in_project(async |project| project.detach_from_git(&Key::new(namespace, name)).await).await?;
             }

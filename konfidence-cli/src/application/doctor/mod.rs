@@ -66,8 +66,8 @@ impl Doctor {
             let findings = self.gateway.examine(&self.cluster.connect().await?, self.registry.ca_files()).await?;
             return self.report(&findings);
         }
-        if let Some(project) = crate::git::project_in(&self.file.path())? {
-            let findings = crate::git::examine(&self.cluster.connect().await?, &project).await?.into_iter();
+        if let Some(findings) = self.of_git().await? {
+            let findings = findings.into_iter();
             return self.report(
                 &findings.map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default())).collect::<Vec<_>>(),
             );
@@ -94,6 +94,16 @@ impl Doctor {
                 .push(Finding::new(State::Note, format!("there is no {FILE} here, so no application was checked"))),
         }
         self.report(&findings)
+    }
+
+    /// Returns what holds and what is missing, if the project is released through git.
+    async fn of_git(&self) -> Result<Option<Vec<Result<String, String>>>, Failure> {
+        if let Some(apps) = crate::git::apps::in_file(&self.file.path())? {
+            let cluster = crate::git::apps::connect(&self.cluster, &apps).await?;
+            return crate::git::apps::examine(&cluster, &apps).await.map(Some);
+        }
+        let Some(project) = crate::git::project_in(&self.file.path())? else { return Ok(None) };
+        crate::git::examine(&self.cluster.connect().await?, &project).await.map(Some)
     }
 
     fn report(&self, findings: &[Finding]) -> Result<(), Failure> {

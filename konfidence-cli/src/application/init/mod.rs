@@ -33,6 +33,9 @@ const PROPOSAL: &str = "\
 /// Describe an application for Konfidence: write konfidence.yaml, and the setup.yaml that an admin applies once
 ///
 /// It renders every stage and prints what it has found. It contacts no cluster, and a registry only to fetch a chart.
+///
+/// With a pattern such as `'apps/{app}/values-{stage}.yaml'` for PATH, it describes all apps of a git repository that Argo CD or
+/// Flux applies. That takes only --stages, --project and --cluster, and needs no registry.
 #[derive(Args)]
 pub(crate) struct Init {
     /// A chart as a folder, a .tgz or an oci:// address; a folder of manifests or overlays; or several files and folders [default: .]
@@ -48,7 +51,7 @@ pub(crate) struct Init {
     observe: Vec<(String, String)>,
 
     /// Where vectors are stored, such as registry.example/shop
-    #[arg(long, value_name = "HOST/PATH", value_parser = name::text, required_unless_present = "setup_only")]
+    #[arg(long, value_name = "HOST/PATH", value_parser = name::text, required_unless_present_any = ["setup_only", "paths"])]
     registry: Option<String>,
 
     /// The stages, in their order. The last of several needs an approval
@@ -212,6 +215,21 @@ impl Init {
         if let Some(file) = existing.filter(|_| !self.force) {
             let remedy = format!("--force replaces it, and --setup-only writes {SETUP_FILE} again from {FILE}");
             return Err(Failure::Refused(format!("{file} exists already: {remedy}")));
+        }
+        match &self.paths[..] {
+            [pattern] if self.registry.is_none() && pattern.contains(['{', '*']) => {
+                return crate::git::apps::init::run(pattern, &self.stages, &self.cluster, self.project.as_deref());
+            }
+            [pattern] if pattern.contains("{app}") => {
+                return Err(Failure::Usage("a pattern of apps needs no registry: leave out --registry".into()));
+            }
+            [_, ..] if self.registry.is_none() => {
+                return Err(Failure::Usage(
+                    "--registry is required, unless PATH is one pattern such as 'apps/{app}/values-{stage}.yaml'"
+                        .into(),
+                ));
+            }
+            _ => {}
         }
         if let Some(registry) = self.registry.as_ref().filter(|_| !self.git.is_empty()) {
             return crate::git::init::run(&self.git, &self.observe, self.project.as_deref(), registry);

@@ -207,6 +207,14 @@ impl<'a> Host<'a> {
         self.write(method, format!("{}/{number}", self.pulls()), body).await.map(drop)
     }
 
+    pub(super) async fn comment(&self, number: u64, text: &str) -> Result<(), GitError> {
+        let url = match self.provider {
+            Provider::GitLab => format!("{}/{number}/notes", self.pulls()),
+            _ => format!("{}/issues/{number}/comments", self.base),
+        };
+        self.write(Method::POST, url, json!({"body": text})).await.map(drop)
+    }
+
     fn root(&self) -> &str {
         self.base.split("/repos/").next().unwrap_or_default()
     }

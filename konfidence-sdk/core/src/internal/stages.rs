@@ -8,10 +8,11 @@ use konfidence_types::git::GIT_TYPE;
 use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
 use kube::ResourceExt;
 
+use super::marks::apps::IN_GIT;
 use super::marks::{Marked, vector_history};
 use crate::condition::foreign;
 use crate::kernel::{Reader, Seen};
-use crate::store::{Key, Listed, Namespace, ObjectStore, StoreError};
+use crate::store::{Key, Listed, Namespace, ObjectStore, Query, StoreError};
 
 /// Returns a Landscape's `status.namespace`, unless it contradicts the immutable `spec.namespace` and so was set by
 /// another writer (P1).
@@ -49,6 +50,27 @@ pub fn git_target(targets: &Listed<DeploymentTarget>) -> Option<&DeploymentTarge
         present().filter(|it| it.spec.type_ == GIT_TYPE).min_by_key(|it| (it.creation_timestamp(), it.name_any()))?;
     let has_rival = present().any(|target| [APPLICATION_TYPE, ASSISTED_TYPE].contains(&&*target.spec.type_));
     (oldest.is_local() && !has_rival).then_some(&**oldest)
+}
+
+/// Returns whether a target is that of one app, and so serves only the Stage of its own name (V26).
+pub fn is_of_app(target: &DeploymentTarget) -> bool {
+    target.spec.type_ == GIT_TYPE && target.spec.git.as_ref().is_some_and(|git| git.app.is_some())
+}
+
+/// Returns the targets that serve `stage`. An app that is known as such reads only its own.
+pub async fn targets_of<S: ObjectStore<DeploymentTarget> + ?Sized>(
+    read: &Reader<'_, S>,
+    stage: &impl kube::Resource,
+) -> Result<Listed<DeploymentTarget>, StoreError> {
+    let key = Key::<DeploymentTarget>::new(stage.namespace().unwrap_or_default(), stage.name_any());
+    if stage.has(&IN_GIT)
+        && let Some(own) = read.get(&key).await?.present().filter(|own| is_of_app(own))
+    {
+        return Ok(Listed { items: vec![own.clone()], ..Listed::default() });
+    }
+    let mut listed = read.list(&Query::within(key.namespace())).await?;
+    listed.items.retain(|target| !is_of_app(target) || target.metadata.name.as_deref() == Some(key.name()));
+    Ok(listed)
 }
 
 /// The active vector of a Stage that is ready.

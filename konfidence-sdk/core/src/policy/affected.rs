@@ -30,7 +30,7 @@ fn text(value: &Value) -> Vec<String> {
 pub(super) const POLICIES_BY_LANDSCAPE: Index<StagePolicy> =
     Index::new("landscape", |policy| text(&policy["spec"]["target"]["landscape"])).selectable("spec.target.landscape");
 
-/// Policies by each Stage of their gates `servedIn`, as `landscape/name`.
+/// Policies by each Stage of their gates `servedIn`, as `landscape/name`. The name may be empty.
 pub(super) const POLICIES_BY_UPSTREAM: Index<StagePolicy> = Index::new("upstream", |policy| {
     let stages = policy["spec"]["gates"]
         .as_array()
@@ -38,9 +38,15 @@ pub(super) const POLICIES_BY_UPSTREAM: Index<StagePolicy> = Index::new("upstream
         .flatten()
         .filter_map(|gate| gate["servedIn"].as_array())
         .flatten();
-    let names = stages.filter_map(|it| Some(format!("{}/{}", it["landscape"].as_str()?, it["name"].as_str()?)));
+    let names = stages
+        .filter_map(|it| Some(format!("{}/{}", it["landscape"].as_str()?, it["name"].as_str().unwrap_or_default())));
     names.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 });
+
+/// Selects the policies whose `servedIn` names the landscape of `stage`, and no Stage in it.
+pub(super) fn waiting_for_namesakes(stage: &StageName) -> Query<StagePolicy> {
+    Query::within(&stage.project).by(POLICIES_BY_UPSTREAM, format!("{}/", stage.landscape))
+}
 
 pub(super) fn kinds(kinds: &mut impl KindVisitor<Policies>) {
     let policy = Row::<StagePolicy>::watched(|read, it| Box::pin(by_policy(read, it)));
@@ -107,7 +113,9 @@ async fn covered(read: &Read<'_>, project: &str, target: &PolicyTarget) -> Found
 async fn units_of(read: &Read<'_>, project: &str, policy: &Policy) -> Found {
     let mut units = covered(read, project, &policy.target).await?;
     units.insert(Unit::Policy(Key::new(project, &policy.name)));
-    units.extend(policy.upstream().map(|it| Unit::Stage(StageName::new(project, &it.landscape, &it.name))));
+    for upstream in policy.upstream() {
+        units.extend(covered(read, project, &policy.stages_of(upstream)).await?);
+    }
     Ok(units)
 }
 
@@ -170,6 +178,9 @@ async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
         for policy in read.list(&Query::within(project).by(POLICIES_BY_UPSTREAM, stage.to_string())).await?.items {
             units.extend(covered(read, project, &policy.spec.target).await?);
             units.insert(Unit::Policy(Key::of(&*policy)));
+        }
+        for policy in read.list(&waiting_for_namesakes(&stage)).await?.items {
+            units.insert(Unit::Stage(stage.other(&policy.spec.target.landscape, "")));
         }
         units.extend(targets_of(read, Query::within(project).by(CONFIGS_BY_SOURCE_STAGE, stage.to_string())).await?);
         if changed.readable().is_some_and(|it| active::concerns(it)) {

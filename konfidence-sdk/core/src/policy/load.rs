@@ -10,7 +10,7 @@ use konfidence_types::policy::{PolicyTarget, StagePolicy};
 use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate};
 use kube::ResourceExt;
 
-use super::affected::{POLICIES_BY_LANDSCAPE, POLICIES_BY_UPSTREAM};
+use super::affected::{POLICIES_BY_LANDSCAPE, POLICIES_BY_UPSTREAM, waiting_for_namesakes};
 use super::progress::PROGRESS;
 use super::records::Records;
 use super::snapshot::{LIFTED_BY, Policy, StageView};
@@ -188,8 +188,9 @@ pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Opti
         mistakes::examine(&cached, project, policy).await?;
         mistakes::examine_for(&stage, policy);
     }
-    let downstream =
+    let mut downstream =
         Policy::all(&cached.list(&Query::within(project).by(POLICIES_BY_UPSTREAM, name.to_string())).await?);
+    downstream.extend(Policy::all(&cached.list(&waiting_for_namesakes(name)).await?));
     let wanted_times = downstream
         .iter()
         .flat_map(Policy::upstream)
@@ -263,7 +264,12 @@ async fn policy_view(read: &Read<'_>, project: &str, mut policy: Policy) -> Resu
     mistakes::examine(&cached, project, &mut policy).await?;
     for upstream in policy.upstream() {
         let name = StageName::new(project, &upstream.landscape, &upstream.name);
-        if stage(&cached, &name).await?.is_none() {
+        let exists = if upstream.name.is_empty() {
+            namespace_of(&cached, project, &name.landscape).await?.is_some()
+        } else {
+            stage(&cached, &name).await?.is_some()
+        };
+        if !exists {
             missing_upstream.get_or_insert(name);
         }
     }

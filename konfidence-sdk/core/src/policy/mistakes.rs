@@ -15,6 +15,7 @@ use super::load::{Read, policies_of};
 use super::snapshot::Policy;
 use super::{StageName, checks};
 use crate::internal::calendar::Calendar;
+use crate::internal::marks::apps::InGit;
 use crate::internal::marks::{Marked, has_application};
 use crate::store::{Query, StoreError};
 
@@ -35,7 +36,13 @@ pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
     let is_reported = !conditions.is_empty() && (!stage.has(&CLUSTER) || is_by_agent());
     let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
         let (name, checks) = (stage.name_any(), || rollout.checks.iter());
-        if !has_application(stage) {
+        let mut local = checks().filter(|it| it.job.is_some() || it.http.as_ref().is_some_and(|http| http.service.is_some()));
+if let Some(check) = local.next().filter(|_| InGit::of(stage).is_remote) {
+return Some(format!(
+"check {} names a Service or a Job, but Stage {name} runs in another cluster; check a server's URL, \
+                 query Prometheus, or use `reported`", check.name));
+}
+if !has_application(stage) {
             let check = &checks().find(|it| it.http.as_ref().is_some_and(|http| http.service.is_some()))?.name;
             return Some(format!(
                 "check {check} names a Service, but Stage {name} has no pushed application; name its Gateway as the server"
@@ -115,7 +122,10 @@ fn of_rollout(rollout: &Rollout) -> Option<String> {
 /// Follows the gates `servedIn` until they lead back to a Stage of `policy`.
 async fn cycle(read: &Read<'_>, project: &str, policy: &Policy) -> Result<Option<String>, StoreError> {
     let named = |policy: &Policy, path: &str| -> Vec<_> {
-        let stages = policy.upstream().map(|it| StageName::new(project, &it.landscape, &it.name));
+        let stages = policy.upstream().map(|upstream| policy.stages_of(upstream)).flat_map(|target| {
+            let names = if target.stages.is_empty() { vec![String::new()] } else { target.stages };
+            names.into_iter().map(move |name| StageName::new(project, &target.landscape, name))
+        });
         stages.map(|stage| (format!("{path}{stage}"), stage)).collect()
     };
     let (mut next, mut seen) = (named(policy, ""), BTreeSet::new());

@@ -19,6 +19,7 @@ use super::StageName;
 use super::checks::Evidence;
 use super::records::Records;
 use crate::internal::calendar::Calendar;
+use crate::internal::marks::apps::IN_GIT;
 use crate::internal::marks::{
     Abort, CLEARED, Cleared, MARK, Mark, Marked, Recall, is_active, vector_history, wanted_generation_of,
 };
@@ -99,6 +100,12 @@ impl Policy {
         self.gates().iter().flat_map(|gate| &gate.served_in).collect::<Vec<_>>().into_iter()
     }
 
+    /// Returns the Stages that an entry of its `servedIn` stands for.
+    pub(super) fn stages_of(&self, upstream: &ServedIn) -> PolicyTarget {
+        let names = if upstream.name.is_empty() { self.target.stages.clone() } else { vec![upstream.name.clone()] };
+        PolicyTarget::new(&upstream.landscape, names)
+    }
+
     pub(super) fn rollout(&self) -> Option<&Rollout> {
         self.object.as_ref()?.spec.rollout.as_ref()
     }
@@ -173,8 +180,12 @@ impl StageView {
         !self.is_remote() || vector_history(&self.stage).contains(vector)
     }
 
-    /// Returns since when its vectors can be observed without a break. `None`: its agent does not act now (L22).
+    /// Returns since when its vectors can be observed without a break. `None`: its agent does not act now (L22), or
+    /// a cluster of an app does not answer (V38).
     pub(super) fn observed_since(&self) -> Option<Timestamp> {
+        if let Some(in_git) = self.stage.value(&IN_GIT) {
+            return in_git.observed_since;
+        }
         let conditions = self.stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
         match condition(conditions, CONNECTED) {
             Some(it) => {

@@ -1,6 +1,8 @@
 //! A Stage with a pushed application. Without a route, its deployer's reports say what serves (D40).
 
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::apps::IN_GIT;
 use konfidence_sdk_core::internal::stages::{application_target, git_target};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::ServingReason::{
@@ -13,6 +15,8 @@ use konfidence_types::delivery::condition_type::{
 use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
 use konfidence_types::git::{COMMIT, UNREADY};
+use konfidence_types::label;
+use kube::ResourceExt;
 
 use super::Rules;
 use super::side_by_side::step_of;
@@ -21,6 +25,23 @@ use crate::snapshot::{Generation, reported};
 impl Rules<'_> {
     pub(super) fn has_application(&self) -> bool {
         application_target(&self.view.targets).or(git_target(&self.view.targets)).is_some()
+    }
+
+    /// Returns the deployer's report that it cannot see a cluster, so that nothing is known about the Stage (V38).
+    pub(super) fn lost_cluster(&self) -> Option<String> {
+        let mut reports = self.view.deployments.values().filter_map(|seen| reported(seen.found()?, VECTOR_DEPLOYED));
+        reports
+            .find(|report| report.reason == DeployerReason::ClusterUnreachable.as_str())
+            .map(|report| foreign(&report.message))
+    }
+
+    /// Returns how a command names the Stage. An app has the same name in each landscape.
+    pub(super) fn name_in_commands(&self) -> String {
+        let landscape = self.view.namespace.found().and_then(|namespace| namespace.labels().get(label::LANDSCAPE));
+        match landscape.filter(|_| self.view.stage.has(&IN_GIT)) {
+            Some(landscape) => format!("{landscape}/{}", self.view.name()),
+            None => self.view.name().into(),
+        }
     }
 
     /// Returns how messages name the vector with this id. A team knows the vectors of its application by their versions.
@@ -108,6 +129,9 @@ impl Rules<'_> {
 
     /// Returns the reason and the message of `Serving`.
     pub(super) fn serving_without_route(&self, record: Option<&ActiveVector>) -> (ServingReason, String) {
+        if let Some(loss) = self.lost_cluster() {
+            return (BackendNotReady, loss);
+        }
         let Some(record) = record else { return (NeverActivated, "no vector has been active yet".into()) };
         let active = self.view.children(record.stage_generation, &record.vector);
         let (id, wanted) = (&active.id, self.current.as_ref().map_or("", |current| &current.id));

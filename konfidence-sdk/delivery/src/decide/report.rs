@@ -1,6 +1,7 @@
 //! The conditions of a Stage (section 11 of the specification).
 
 use konfidence_sdk_core::condition::{foreign, to_the_second};
+use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
@@ -55,7 +56,8 @@ impl Rules<'_> {
         }
         // A new Stage has all that its spec asks for. Otherwise no release that contains one would ever be ready.
         let is_new = reason == StageReason::VectorEmpty && self.record.is_none();
-        notes.set(READY, reason == StageReason::Active || is_new, reason, message);
+        let is_unknown = self.abort().is_none() && self.lost_cluster().is_some();
+        notes.set(READY, (!is_unknown).then_some(reason == StageReason::Active || is_new), reason, message);
         if let Some(ready) = notes.conditions.iter_mut().find(|it| it.type_ == READY && stored.is_none()) {
             ready.last_transition_time.0 = to_the_second(self.draft.now());
         }
@@ -151,6 +153,9 @@ impl Rules<'_> {
             return (StageReason::WriteRefused, (*message).to_owned());
         }
         let Some(current) = &self.current else {
+            if let Some(fault) = InGit::of(&*self.view.stage).fault {
+                return (StageReason::Deploying, fault);
+            }
             return (StageReason::VectorEmpty, "spec.vector is empty; promote a vector to the Stage".into());
         };
         let Generation { version, deployment, activation, id, .. } = current;
@@ -159,7 +164,7 @@ impl Rules<'_> {
                 return (StageReason::ActivationFailed, abort.to_string());
             }
             let other = if self.has_application() { "push a correction" } else { "promote another vector" };
-            let remedy = format!("{other}, or run `konfidence retry stage/{}`", self.view.name());
+            let remedy = format!("{other}, or run `konfidence retry stage/{}`", self.name_in_commands());
             return (StageReason::ActivationFailed, format!("{abort}; {remedy}"));
         }
         if let Some(why) = version.occupied().or(deployment.occupied()).or(activation.occupied()) {
@@ -231,7 +236,12 @@ impl Rules<'_> {
                 | ServingReason::SideBySide
                 | ServingReason::Updating
         );
-        notes.set(SERVING, (reason != ServingReason::RouteUpdating).then_some(serves), reason, message);
+        notes.set(
+            SERVING,
+            (reason != ServingReason::RouteUpdating && self.lost_cluster().is_none()).then_some(serves),
+            reason,
+            message,
+        );
         self.note_application(notes, record);
         self.note_answering(notes, record);
         self.note_return(notes, record);

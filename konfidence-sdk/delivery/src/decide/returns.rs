@@ -79,7 +79,7 @@ impl Rules<'_> {
         };
         let remedy = format!(
             "push a corrected vector, or remove the cause and run `konfidence retry stage/{}`",
-            self.view.name()
+            self.name_in_commands()
         );
         let cause = if current.was_stopped() { abort.reason } else { format!("{}; {remedy}", abort.reason) };
         abort.by.is_empty().then(|| self.failed_return(self.record, vector, &cause))
@@ -118,7 +118,7 @@ impl Rules<'_> {
         if let Some((DeployerReason::ReturnFailed | DeployerReason::DeploymentStalled, cause)) = active.verdict() {
             return failed(&foreign(cause));
         }
-        if let Some((DeployerReason::Returning, progress)) = active.verdict() {
+        if let Some((DeployerReason::Returning | DeployerReason::ClusterUnreachable, progress)) = active.verdict() {
             return Return::new(Returning, format!("{vector} is not back yet: {}", foreign(progress)));
         }
         let is_routed_elsewhere = self.abort().is_some() && self.behind_route(None).iter().any(|other| other != vector);

@@ -1,6 +1,6 @@
 //! The condition `Ready` of the DeploymentTargets of a namespace (R23).
 
-use konfidence_sdk_core::internal::stages::git_target;
+use konfidence_sdk_core::internal::stages::{git_target, is_of_app};
 use konfidence_sdk_core::kernel::{Facts, Notes, Plan};
 use konfidence_sdk_core::store::Listed;
 use konfidence_types::condition_type::READY;
@@ -33,7 +33,10 @@ pub(super) fn decide(facts: &Facts<'_, Delivery>, targets: &Listed<DeploymentTar
 
 pub(crate) fn judge(target: &DeploymentTarget, targets: &Listed<DeploymentTarget>) -> (TargetReason, String) {
     let age = |target: &DeploymentTarget| (target.creation_timestamp(), target.name_any());
-    if let Some(older) = present(targets).find(|it| it.spec.type_ == target.spec.type_ && age(it) < age(target)) {
+    if is_of_app(target) && target.is_local() {
+        (TargetReason::Accepted, "the target serves the Stage of its name".into())
+    } else if let Some(older) = present(targets).find(|it| it.spec.type_ == target.spec.type_ && age(it) < age(target))
+    {
         let message = format!("the older DeploymentTarget {} has the same type; delete one of them", older.name_any());
         (TargetReason::DuplicateType, message)
     } else if target.spec.type_ == APPLICATION_TYPE && present(targets).any(|it| it.spec.type_ == ASSISTED_TYPE) {

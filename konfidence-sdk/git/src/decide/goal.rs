@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
-use konfidence_types::deployer::DeployerReason::{InvalidVector, WaitingForPolicy};
+use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, WaitingForPolicy};
 
 use super::{Obstacle, guards};
 use crate::fault::Fault;
@@ -90,13 +90,28 @@ fn wanted<'a>(view: &'a View, record: &Record, now: Timestamp) -> Result<Option<
     let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why.into())))?;
     // An open pull request stays during a freeze, and its status says so (V12).
     let proposed = record.pending.as_ref().filter(|pending| pending.number.is_some()).map(|pending| &pending.release);
-    let has_begun = proposed.into_iter().chain(&record.committed).any(|release| release.id == placed.id);
+    let has_begun =
+        view.is_adoption() || proposed.into_iter().chain(&record.committed).any(|release| release.id == placed.id);
     if view.is_active(&placed.id) {
         // After an abort, a Stage may be given its active vector again. That is still the revert of what has failed (G52).
         let failure = record.committed.as_ref().and_then(|release| release.phase.failure());
         let cause =
             if failure == Some(Aborted::Automatically) && cause == Cause::Flow { Cause::Failure } else { cause };
         return Ok(Some(Goal { placed, values, cause }));
+    }
+    let is_committed = view.is_adoption() || record.committed.as_ref().is_some_and(|release| release.id == placed.id);
+    if let Some(app) = view
+        .app
+        .as_ref()
+        .filter(|app| cause == Cause::Flow && !is_committed && app.source.has_withdrawn(&placed.vector))
+    {
+        // A merge may win against the closing, and then stays. So the abort comes last (V32).
+        let reason = format!("{} has gone back from this vector", app.source_name);
+        return Err(if record.pending.is_some() {
+            Obstacle::Wanted((Deploying, reason))
+        } else {
+            Obstacle::Abort(reason)
+        });
     }
     if !has_begun && !are_gates_open(view, &placed.id, now) {
         let message = "the vector waits for the policies of the Stage; `konfidence status` shows their gates";
@@ -117,6 +132,7 @@ fn revert<'a>(view: &'a View, record: &Record) -> Option<Goal<'a>> {
     let cause = match record.committed.as_ref().filter(|release| release.id != placed.id) {
         None => Cause::Flow,
         Some(newer) if newer.phase.failure()? == Aborted::ByPerson => Cause::Person,
+        Some(newer) if newer.is_adopted => return None,
         Some(_) => Cause::Failure,
     };
     Some(Goal { placed, values, cause })

@@ -8,15 +8,17 @@ use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
+use kube::core::ApiResource;
 use serde_json::{Value, json};
 
 use super::{INTERVAL, confirmed, goal, release};
+use crate::domain::Nudge;
 use crate::exchange::{Answer, Exchange, Question};
 use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::kinds::{Application, HelmRelease};
 use crate::observe::{Kind, Observed, argocd, condition};
-use crate::record::{Phase, Record, Release};
+use crate::record::{Pending, Phase, Record, Release};
 use crate::{Action, Effect, GitReleases, GitStore, Remote};
 
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(1), INTERVAL);
@@ -30,10 +32,12 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
         target: view.target.clone(),
         serial: record.serial,
         pending: record.pending.clone(),
-        are_gates_open: record
-            .pending
-            .as_ref()
-            .is_none_or(|pending| goal::are_gates_open(view, &pending.release.id, now)),
+        wanted: view.app.as_ref().and(record.pending.as_ref()).map(|_| view.wanted.id.clone()),
+        are_gates_open: record.pending.as_ref().is_none_or(|Pending { release, .. }| {
+            // The allowance is about the newer vector that waits behind an amended pull request.
+            let id = if release.is_amended && !release.goes_back { &view.wanted.id } else { &release.id };
+            goal::are_gates_open(view, id, now) && (release.goes_back || view.loss().is_none())
+        }),
     }
 }
 
@@ -64,6 +68,12 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         history_since: troubled.and_then(|release| release.baseline.revision.clone()),
         baseline: question.pending.as_ref().map(|_| release::baseline(view, &view.record, now)),
         last: None,
+        known: view
+            .record
+            .committed
+            .as_ref()
+            .filter(|_| view.app.is_some())
+            .map(|it| (it.commit.clone(), it.values.clone())),
         max_age: Duration::ZERO,
         question,
     };
@@ -79,16 +89,18 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
             let retry = attempt.retry_at(RETRIES, now);
             let lacks_history = exchange.history_since.is_some() && last.history_since.is_none();
             let is_complete = exchange.revisions.is_subset(&last.revisions) && !lacks_history;
-            let due = retry.unwrap_or(if is_complete { after(attempt.ended(now), interval) } else { now });
+            let ended = attempt.ended(now);
+            let poll = view.app.as_ref().map_or(after(ended, interval), |app| app.next_round(ended));
+            let due = retry.unwrap_or(if is_complete { poll } else { now });
             if now < due {
                 return plan.wake_at(due);
             }
-            if retry.is_none() && !lacks_history {
-                exchange.max_age = interval.unsigned_abs();
+            if (retry.is_none() || view.app.is_some()) && !lacks_history {
+                exchange.max_age = view.app.as_ref().map_or(interval, |app| app.interval * 3 / 4).unsigned_abs();
             }
         }
     }
-    let is_write = exchange.question.pending.is_some();
+    let is_write = exchange.question.pending.is_some() && exchange.resting_proposal().is_none();
     let step = Step::effect(Action::Exchange, Effect::Exchange(Key::of(&*view.stage), Box::new(exchange))).continuing();
     plan.steps.extend(if is_write { confirmed(view, vec![step]) } else { vec![step] });
 }
@@ -103,7 +115,7 @@ pub(super) fn stuck_objects<'a>(view: &'a View, release: &'a Release) -> impl It
             || object.synced_revision(&view.target).is_some_and(|commit| is_superseded(view, release, commit));
         match object.name.kind {
             // The sync of a failed release may wait for ever for its pods, and Argo CD retries a sync with its old commit.
-            Kind::Application => {
+            Kind::Application if object.neighbours.is_none() => {
                 is_earlier && (release.goes_back || argocd::is_retrying(body)) && argocd::phase(body) == "Running"
             }
             // A stalled one does not read its `valuesFrom` again.
@@ -124,12 +136,14 @@ fn is_superseded(view: &View, release: &Release, commit: &str) -> bool {
 pub(super) fn nudges(view: &View, next: &Record) -> Vec<Step<GitReleases>> {
     let Some(release) = &next.committed else { return Vec::new() };
     let last = view.record.committed.as_ref();
-    if last.is_none_or(|last| last.id != release.id || last.commit != release.commit) && release.link.is_some() {
+    if last.map_or(!release.is_adopted, |last| last.id != release.id || last.commit != release.commit)
+        && release.link.is_some()
+    {
         // By itself, Argo CD reads git every three minutes.
         let refresh = json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}});
         let applications = view.observed.iter().filter(|object| object.name.kind == Kind::Application);
         return applications
-            .filter_map(|object| Some(nudge(&Application(object.body.clone()?), refresh.clone())))
+            .filter_map(|object| Some(nudge(view, object, &Application(object.body.clone()?), refresh.clone())))
             .collect();
     }
     let nudged = release.timers.nudged.filter(|_| last.is_none_or(|last| last.timers.nudged != release.timers.nudged));
@@ -137,18 +151,25 @@ pub(super) fn nudges(view: &View, next: &Record) -> Vec<Step<GitReleases>> {
         let (body, now) = object.body.clone().zip(nudged)?;
         Some(match object.name.kind {
             Kind::Application => {
-                nudge(&Application(body), json!({"status": {"operationState": {"phase": "Terminating"}}}))
+                nudge(view, object, &Application(body), json!({"status": {"operationState": {"phase": "Terminating"}}}))
             }
-            _ => nudge(&HelmRelease(body), json!({"metadata": {"annotations": {REQUESTED_AT: now}}})),
+            _ => nudge(view, object, &HelmRelease(body), json!({"metadata": {"annotations": {REQUESTED_AT: now}}})),
         })
     });
     steps.collect()
 }
 
-fn nudge<K: Object>(object: &K, merge: Value) -> Step<GitReleases>
+fn nudge<K: Object>(view: &View, observed: &Observed, object: &K, mut merge: Value) -> Step<GitReleases>
 where
     dyn GitStore: ObjectStore<K>,
 {
+    if let Some(kubeconfig) = view.app.as_ref().and_then(|app| app.kubeconfigs.get(&observed.name.cluster)) {
+        merge["metadata"]["namespace"] = json!(object.meta().namespace);
+        merge["metadata"]["name"] = json!(object.meta().name);
+        merge["metadata"]["resourceVersion"] = json!(object.meta().resource_version);
+        let nudge = Nudge { kubeconfig: kubeconfig.clone(), kind: ApiResource::erase::<K>(&()), patch: merge };
+        return Step::effect(Action::Nudge, Effect::Nudge(Box::new(nudge))).continuing();
+    }
     let write = Write::patch(&Key::of(object), Version::of(object), merge);
     Step::write(Action::Nudge, write).on_failure(OnFailure::CONVENIENCE).continuing()
 }

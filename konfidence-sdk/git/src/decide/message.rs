@@ -28,8 +28,7 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
             Some(format!("{name} {}", if version.tag.is_empty() { version.digest } else { version.tag }))
         });
     let title = view.target.message.as_deref().unwrap_or(TITLE).replace("{action}", action);
-    let title =
-        title.replace("{stage}", &view.stage.name_any()).replace("{versions}", &changed.collect::<Vec<_>>().join(", "));
+    let title = title.replace("{stage}", &view.name()).replace("{versions}", &changed.collect::<Vec<_>>().join(", "));
     let mut lines = vec![title, String::new(), format!("{VECTOR}{}", release.vector)];
     let overtaken = record.committed.as_ref().and_then(|failed| match &failed.phase {
         Phase::Overtaken { reason, .. } if view.is_active(&release.id) => Some(reason.clone()),
@@ -41,6 +40,7 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
         lines.push(format!("Promotion: {}", promotion.name_any()));
         lines.extend(view.approvers().iter().map(|approver| format!("Approved-by: {approver}")));
     }
+    lines.extend(release.note.iter().map(|note| format!("Note: {note}")));
     lines.iter().map(|line| OneLine(line).to_string()).collect::<Vec<_>>().join("\n")
 }
 

@@ -3,6 +3,7 @@
 //! | module | decides |
 //! |---|---|
 //! | `vectors` | which vector is read next |
+//! | `adoption` | which commit of another writer an app adopts |
 //! | `goal` | which vector git is to have, and its values |
 //! | `guards` | which commit has to wait for a person |
 //! | `writing` | the next commit or pull request, and the end of the last one |
@@ -14,6 +15,7 @@
 //!
 //! A decision that changes the record does little else, so every push and every report follows from a stored record.
 
+mod adoption;
 mod dropping;
 mod goal;
 mod guards;
@@ -35,8 +37,11 @@ use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
 use konfidence_sdk_core::kernel::{Guard, Plan, Step, Write};
 use konfidence_sdk_core::store::{Key, Object, ObjectRef, ObjectStore};
 use konfidence_types::deployer::{DeployerEvent, DeployerReason};
+use kube::ResourceExt;
 use serde_json::{Value, json};
 
+pub(crate) use self::release::note_on_return;
+use crate::evidence::learning;
 use crate::load::View;
 use crate::record::Record;
 use crate::{Action, GitReleases, GitStore};
@@ -62,15 +67,28 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
         Ok(remote) => remote,
         Err(why) => {
             plan.steps = reports::refusal(view, &(DeployerReason::InvalidLandscape, why.to_string()), now);
+            plan.steps.extend(adoption::report_fault(view, why));
             return plan;
         }
     };
+    if let Some(app) = &view.app {
+        // A restart of the controllers is no outage of the cluster, and must not restart a soak.
+        if app.is_connecting {
+            plan.wake_at(after(now, SignedDuration::from_secs(1)));
+            return plan;
+        }
+        if let Some(step) = adoption::tell_stage(view, app, now).or_else(|| learn_images(view)) {
+            plan.steps.extend([confirm(&*view.holder), step]);
+            return plan;
+        }
+    }
     let question = jobs::question(view, remote, now);
     let answer = jobs::answer(view, &question);
     let mut obstacles = Vec::new();
     obstacles.extend(
         answer.and_then(Result::err).map(|why| Obstacle::Write((DeployerReason::GitFailed, foreign(&why.to_string())))),
     );
+    plan.steps.extend(answer.and_then(Result::err).and_then(|why| adoption::report_fault(view, why)));
     let answer = answer.and_then(Result::ok);
 
     let record = watching::follow_abort(view, view.record.clone());
@@ -80,7 +98,7 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
     obstacles.extend(unreadable.into_iter().chain(unwritten));
     obstacles.extend(watch.as_ref().and_then(|watch| watch.abort.clone()).map(Obstacle::Abort));
     if let Some(watch) = &watch {
-        plan.wake_at(after(now, watch.poll));
+        plan.wake_at(watch.next_look);
     }
 
     if let Some(Obstacle::Abort(reason)) = obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_))) {
@@ -97,6 +115,15 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
         plan.steps.extend(jobs::nudges(view, &record));
     }
     plan
+}
+
+/// Returns the write of the images that the clusters show for an app's fields, if those are new.
+fn learn_images(view: &View) -> Option<Step<GitReleases>> {
+    let record = &view.record;
+    let values = record.edit.as_ref().map(|edit| &edit.values).or(record.committed.as_ref().map(|it| &it.values))?;
+    let images =
+        learning::learn(&view.stage.name_any(), view.holder.spec.git.as_ref()?, values, &view.observed, &record.images);
+    (images != record.images).then(|| store(view, &Record { images, ..record.clone() }))
 }
 
 /// Returns a guard that `object` has not changed since it was read.

@@ -9,7 +9,7 @@ use super::goal::{self, Goal};
 use crate::exchange::Answer;
 use crate::fields::{self, Values};
 use crate::load::View;
-use crate::observe::workloads::Progress;
+use crate::observe::workloads::{Progress, Workload};
 use crate::observe::{Kind, Observed};
 use crate::record::{Baseline, Health, Hotfix, Phase, Record, Release};
 
@@ -37,7 +37,7 @@ pub(super) fn baseline(view: &View, record: &Record, now: Timestamp) -> Baseline
         settled.filter(|_| !has_helm_release && workloads().all(|workload| workload.progress == Progress::Done));
     let mut baseline = Baseline {
         objects: view.observed.iter().map(|object| (object.name.to_string(), object.before())).collect(),
-        unhealthy: workloads().filter(|it| it.is_unhealthy(now)).map(|it| it.name.to_string()).collect(),
+        unhealthy: workloads().filter(|it| it.is_unhealthy(now)).map(Workload::id).collect(),
         proven_templates: templates.clone(),
         templates,
         revision: settled.or(record.committed.as_ref().and_then(|last| last.commit.as_deref())).map(str::to_owned),
@@ -82,6 +82,10 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
     }
     let mut seen_in = last.map(|last| last.seen_in.clone()).unwrap_or_default();
     seen_in.retain(|name, _| !changed.contains(name));
+    let mut seen_by_cluster = last.map(|last| last.seen_by_cluster.clone()).unwrap_or_default();
+    for seen_in in seen_by_cluster.values_mut() {
+        seen_in.retain(|name, _| !changed.contains(name));
+    }
     let mut baseline = baseline(view, record, now);
     baseline.revision.get_or_insert_with(|| answer.head.clone());
     Release {
@@ -94,8 +98,22 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
         required,
         baseline,
         seen_in,
+        seen_by_cluster,
         ..Release::default()
     }
+}
+
+/// Returns what a revert or a rollback leaves undone (V31, V35).
+pub(crate) fn note_on_return(record: &Record) -> Option<String> {
+    let amended = record.committed.as_ref().filter(|last| last.is_amended).and_then(|last| last.link.as_ref());
+    let amended = amended.map(|link| format!("only the versions are restored, and not the other changes of {link}"));
+    amended.or(record
+        .has_updater
+        .then(|| "a comment marks a field for another updater, which will undo this unless you suspend it".into()))
+}
+
+pub(super) fn link_to(view: &View, commit: &str) -> String {
+    format!("{}/commit/{commit}", view.target.url.trim_end_matches('/').trim_end_matches(".git"))
 }
 
 /// Makes `release` the adoption of another writer's values, and returns its hotfixes. `expected` is what git had before those.

@@ -8,8 +8,8 @@ use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, VECTOR_DEPLOYED};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{
-    ChangedInGit, Deploying, DeploymentStalled, GitFailed, InvalidLandscape, InvalidVector, Replaced, ReturnFailed,
-    Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
+    ChangedInGit, ClusterUnreachable, Deploying, DeploymentStalled, GitFailed, InvalidLandscape, InvalidVector,
+    Replaced, ReturnFailed, Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
 };
 use konfidence_types::git::{COMMIT, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
@@ -18,7 +18,7 @@ use super::watching::Watch;
 use super::{Obstacle, confirmed};
 use crate::load::View;
 use crate::observe::{Observed, Sight};
-use crate::record::Phase;
+use crate::record::{Aborted, Phase};
 use crate::versions::vector_of;
 use crate::{Action, GitReleases, fields};
 
@@ -73,7 +73,7 @@ impl Findings<'_> {
     /// Describes another writer's values, with the two commands that go on from there.
     fn edit(&self) -> Option<Verdict> {
         let view = self.view;
-        let edit = view.record.edit.as_ref().filter(|_| view.record.pending.is_none())?;
+        let edit = view.record.edit.as_ref().filter(|_| view.record.pending.is_none() && view.app.is_none())?;
         if view.is_resumed_since(edit.resumed.as_ref()) && self.obstacle().is_some() {
             return None;
         }
@@ -89,6 +89,12 @@ impl Findings<'_> {
 
     fn verdict(&self, id: &str) -> Verdict {
         let view = self.view;
+        if let Some(adoption) = view.record.edit.as_ref().and_then(|edit| edit.adoption.as_ref())
+            && (view.is_active(id) || id == view.wanted.id)
+        {
+            let reason = if view.is_active(id) { Replaced } else { Deploying };
+            return (reason, format!("git has {}, which is adopted unless the flow is suspended", adoption.vector));
+        }
         if view.is_active(id) {
             return self.verdict_on_active(id);
         }
@@ -120,13 +126,23 @@ impl Findings<'_> {
         let recommitting = (Returning, "its versions are being committed again".to_owned());
         if committed.id == id {
             return match self.watch.map(|watch| watch.progress.clone()) {
-                Some(progress) if committed.phase == Phase::Running => progress,
+                Some(progress) if committed.phase == Phase::Running || progress.0 == ClusterUnreachable => progress,
                 Some((DeploymentStalled, why)) => (ReturnFailed, why),
                 Some((_, awaited)) => (Returning, awaited),
                 None => obstacle.unwrap_or(recommitting),
             };
         }
         match obstacle {
+            None if committed.is_adopted && committed.phase.failure() == Some(Aborted::Automatically) => {
+                let remedy = format!("commit a correction, or run `konfidence rollback stage/{}`", view.name());
+                (
+                    Replaced,
+                    format!(
+                        "{} has failed, and is not reverted because it was adopted from git; {remedy}",
+                        committed.vector
+                    ),
+                )
+            }
             _ if committed.phase.is_watched() && view.abort().is_some() => {
                 let remedy = "promote it again, or go back with `konfidence rollback`";
                 (
@@ -164,7 +180,16 @@ impl Findings<'_> {
         let proposed =
             record.pending.as_ref().filter(|_| *reason == WaitingForMerge).and_then(|it| it.release.link.clone());
         let outage = self.obstacle().filter(|(cause, _)| *cause == GitFailed && *reason == VectorDeployed);
-        let remark = link.iter().map(|link| format!("committed as {link}")).chain(committed.and(self.blindness()));
+        // With many apps, a remark on each would hide those that matter.
+        let remark = link
+            .iter()
+            .filter(|_| self.view.app.is_none())
+            .map(|link| format!("committed as {link}"))
+            .chain(committed.and(self.blindness()));
+        let source =
+            self.view.app.as_ref().filter(|app| committed.is_some_and(|it| app.source.has_withdrawn(&it.vector)));
+        let warning = source.map(|app| format!("warning: {} has gone back from this vector", app.source_name));
+        let remark = remark.chain(committed.and_then(|release| release.note.clone())).chain(warning);
         let remark = remark.reduce(|all, next| format!("{all}; {next}")).map(|text| (VectorDeployed, text));
         let watch = self.watch.filter(|_| committed.is_some());
         let drift = watch.and_then(|watch| watch.changed_by_hand.clone()).map(|text| ("ChangedInCluster", text));
@@ -188,11 +213,13 @@ impl Findings<'_> {
             ChangedInGit | DeploymentStalled | InvalidLandscape | InvalidVector | ReturnFailed | UpdateFailed
         );
         let mut notes = Notes::of(STYLE, deployment, self.now);
-        if (needs_user || reason == GitFailed) && !notes.has_reason(VECTOR_DEPLOYED, reason) {
+        if (needs_user || matches!(reason, GitFailed | ClusterUnreachable))
+            && !notes.has_reason(VECTOR_DEPLOYED, reason)
+        {
             notes.warn(DeployerEvent::VectorNotDeployed, format!("{reason}: {message}"));
         }
         for type_ in [VECTOR_DEPLOYED, READY] {
-            notes.set(type_, reason == VectorDeployed, reason, &message);
+            notes.set(type_, (reason != ClusterUnreachable).then_some(reason == VectorDeployed), reason, &message);
         }
         notes.stall(READY, needs_user);
         for (type_, remark) in remarks {
@@ -205,7 +232,11 @@ impl Findings<'_> {
         status.conditions = notes.conditions;
         // A parent that other stages observe too has the namespace of their Applications, and not of the pods.
         let own = view.observed.iter().filter(|object| object.shared_with.is_none());
-        status.application_namespace = own.chain(&view.observed).find_map(Observed::pod_namespace).map(str::to_owned);
+        status.application_namespace = own
+            .chain(&view.observed)
+            .filter(|object| object.name.cluster.is_empty())
+            .find_map(Observed::pod_namespace)
+            .map(str::to_owned);
         status.displaced_by = match view.record.committed.as_ref().filter(|_| view.is_active(&id)) {
             Some(other) if other.id != id => Some(other.vector.clone()),
             Some(revert) if revert.phase != Phase::Running => status.displaced_by,

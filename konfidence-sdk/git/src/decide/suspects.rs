@@ -11,6 +11,9 @@ const MAX_SUSPECTS: usize = 3;
 
 /// Names the commits of others that the cluster may have got together with a release that fails.
 pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
+    if view.record.committed.as_ref().is_some_and(|release| release.is_adopted) {
+        return String::new();
+    }
     let applications = view.observed.iter().filter_map(|object| object.body.as_ref());
     let sources = applications.flat_map(|body| argocd::sources(&body.spec).iter().chain([&body.spec]));
     let folders = sources.map(|source| text(&source["path"]).trim_start_matches("./")).filter(|path| !path.is_empty());

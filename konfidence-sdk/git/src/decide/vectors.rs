@@ -35,7 +35,8 @@ pub(super) fn read(
     now: Timestamp,
     plan: &mut Plan<GitReleases>,
 ) -> (Record, Option<Obstacle>) {
-    let placed = view.active.iter().chain([&view.wanted]).map(|placed| &placed.vector);
+    let placed =
+        view.active.iter().chain([&view.wanted]).map(|placed| &placed.vector).filter(|vector| !vector.is_empty());
     let needed: Vec<_> = placed.chain(source(view, &record)).collect();
     let committed = record.committed.as_ref().map(|release| &release.vector);
     record.versions.retain(|vector, _| needed.contains(&vector) || committed == Some(vector));

@@ -7,11 +7,11 @@ use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
 use konfidence_types::GoDuration;
 use konfidence_types::deployer::DeployerReason::{
-    Deploying, DeploymentStalled, Unconfirmed, Updating, VectorDeployed, WaitingForSync,
+    ClusterUnreachable, Deploying, DeploymentStalled, Unconfirmed, Updating, VectorDeployed, WaitingForSync,
 };
 
 use super::suspects::suspects;
-use crate::evidence::{self, Case, Row, Source, State};
+use crate::evidence::{self, Row, Source, State};
 use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::Sight;
@@ -42,7 +42,7 @@ pub(super) struct Watch {
     pub(super) abort: Option<String>,
     /// The workloads that have lost their version.
     pub(super) changed_by_hand: Option<String>,
-    pub(super) poll: SignedDuration,
+    pub(super) next_look: Timestamp,
 }
 
 /// Copies an abort into the record, where it outlasts the Stage's next vector, or takes it out for a retry.
@@ -66,11 +66,11 @@ pub(super) fn watch(
     let Some(mut release) = record.committed.take_if(|release| release.phase.is_watched() && !is_edited) else {
         return (record, None);
     };
-    let table = Case::new(&view.target, &release, &record.charts, answer.map(|answer| &answer.earlier), now)
-        .table(&view.observed);
-    let verdict = evidence::verdict(&table.rows, &release);
-    release.fetched_by = table.fetched_by;
-    release.seen_in = table.seen_in;
+    let revisions = answer.map(|answer| &answer.earlier);
+    let (verdict, rows) = evidence::judge(&view.target, &mut release, &record.charts, revisions, &view.observed, now);
+    // While a cluster is lost, only a failure that another one shows counts (V38).
+    let loss = view.loss().filter(|_| verdict.state <= State::Applied);
+    let verdict = if loss.is_some() { Row { state: State::Unknown, ..verdict } } else { verdict };
     forget_what_has_healed(view, &mut release, now);
     let has_run = release.phase == Phase::Running;
     let sees_pods = view.observed.iter().all(|object| object.sight == Sight::Pods);
@@ -86,8 +86,8 @@ pub(super) fn watch(
         || release.baseline.revision.is_none()
         || release.timers.trouble_since.is_some_and(|since| after(since, HISTORY_WAIT) <= now);
     // Without an active vector there is nothing to go back to, and the active one is taken back only by a policy's watch.
-    let may_fail = is_explained && view.active.is_some() && !view.is_active(&release.id);
-    let drifted = table.rows.iter().filter(|row| has_run && row.state == State::Old && row.source == Source::Workload);
+    let may_fail = is_explained && !release.is_adopted && view.active.is_some() && !view.is_active(&release.id);
+    let drifted = rows.iter().filter(|row| has_run && row.state == State::Old && row.source == Source::Workload);
     let drift = drifted.map(|row| row.text.clone()).reduce(|all, next| format!("{all}; {next}"));
     // The applier may have fetched a person's commit before we have, so git is read before anything is said about it.
     let verdict = if drift.is_some() && verdict.state == State::Old && !is_explained {
@@ -96,12 +96,15 @@ pub(super) fn watch(
         verdict
     };
     let mut watch = Watch {
-        progress: progress(view, &release, &verdict, failure.as_ref(), now),
+        progress: loss.map_or_else(
+            || progress(view, &release, &verdict, failure.as_ref(), now),
+            |loss| (ClusterUnreachable, loss.clone()),
+        ),
         has_failed: failure.is_some(),
         is_troubled: is_troubled || drift.is_some(),
         abort: None,
         changed_by_hand: drift.filter(|_| is_explained),
-        poll: poll(view, &release, &verdict, now),
+        next_look: next_look(view, &release, &verdict, now),
     };
     record.committed = match failure.filter(|_| may_fail).map(|reason| foreign(&reason)) {
         Some(reason) if release.id == view.wanted.id => {
@@ -130,7 +133,7 @@ fn forget_what_has_healed(view: &View, release: &mut Release, now: Timestamp) {
             .iter()
             .filter(|it| matches!(it.progress, Progress::Done | Progress::Untouched(_)) && !it.is_unhealthy(now))
         {
-            release.baseline.unhealthy.remove(&healed.name.to_string());
+            release.baseline.unhealthy.remove(&healed.id());
         }
     }
 }
@@ -177,7 +180,8 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
     let has_run = release.phase == Phase::Running;
     let unready = if has_run && view.is_active(&release.id) { Deploying } else { Updating };
     if let Some(failure) = failure {
-        return (if unready == Deploying { Deploying } else { DeploymentStalled }, failure.clone());
+        let remark = if release.is_adopted { "; it was adopted from git, so it is not reverted" } else { "" };
+        return (if unready == Deploying { Deploying } else { DeploymentStalled }, format!("{failure}{remark}"));
     }
     if !has_run {
         return match (verdict.state, verdict.source) {
@@ -203,16 +207,16 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
     }
 }
 
-fn poll(view: &View, release: &Release, verdict: &Row, now: Timestamp) -> SignedDuration {
+fn next_look(view: &View, release: &Release, verdict: &Row, now: Timestamp) -> Timestamp {
     let [busy, waiting, at_rest] = POLLS;
     let is_recent = release.timers.entered.is_some_and(|entered| now < after(entered, TIMEOUT));
     let is_unproven = view.stage.value(&UNPROVEN).is_some_and(|vectors| vectors.contains(&release.vector));
     if release.phase != Phase::Running || !view.is_active(&release.id) {
-        if is_recent || verdict.state >= State::Applied { busy } else { waiting }
+        after(now, if is_recent || verdict.state >= State::Applied { busy } else { waiting })
     } else if is_unproven || release.timers.trouble_since.is_some() {
-        waiting
+        after(now, waiting)
     } else {
-        at_rest
+        view.app.as_ref().map_or(after(now, at_rest), |app| app.next_round(now))
     }
 }
 

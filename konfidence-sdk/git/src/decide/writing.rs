@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::naming::fnv;
-use konfidence_types::deployer::DeployerReason::{GitFailed, WaitingForMerge};
+use konfidence_types::deployer::DeployerReason::{ChangedInGit, GitFailed, WaitingForMerge};
 use kube::ResourceExt;
 
 use super::goal::{self, Goal};
-use super::{Obstacle, guards, message, release, vectors};
+use super::{Obstacle, adoption, guards, message, release, vectors};
 use crate::PullRequestState::{Closed, Conflicting, Merged};
 use crate::exchange::{Answer, Proposal, is_open};
 use crate::fields::{self, Values};
@@ -54,11 +54,23 @@ fn agree(view: &View, one: &Values, other: &Values) -> bool {
     fields::differing(&view.target.fields, one, other).is_empty()
 }
 
+/// Returns whether nothing but a newer candidate speaks against the pull request of an app (V35).
+fn is_only_overtaken(view: &View, release: &Release) -> bool {
+    let has_failure = view.record.committed.as_ref().is_some_and(|committed| committed.phase.failure().is_some());
+    view.app.as_ref().is_some_and(|app| !app.source.has_withdrawn(&release.vector))
+        && release.phase == Phase::Proposing
+        && release.id != view.wanted.id
+        && !goal::goes_back(view, &view.wanted.id)
+        && !has_failure
+}
+
 /// Returns what has happened to a pending release. Only values show an arrival, because a squash changes authors and hashes.
 fn event(view: &View, release: &Release, goal: Option<&Goal<'_>>, answer: Option<&Answer>) -> Option<Event> {
     let has_form = view.target.pull_request == (release.phase == Phase::Proposing);
     let is_wanted = has_form && goal.is_some_and(|goal| goal.placed.id == release.id);
-    let Some(answer) = answer else { return (!is_wanted).then_some(Event::Unwanted) };
+    // Only the host knows whether a person has just added something, so it is asked first.
+    let may_stay = has_form && is_only_overtaken(view, release);
+    let Some(answer) = answer else { return (!is_wanted && !may_stay).then_some(Event::Unwanted) };
     let request = answer.proposal.as_ref().map(|proposal| &proposal.request);
     let state = request.map(|request| request.state);
     let stays_open = release.phase == Phase::Proposing && request.is_some_and(is_open);
@@ -69,10 +81,12 @@ fn event(view: &View, release: &Release, goal: Option<&Goal<'_>>, answer: Option
         return Some(Event::Missed);
     }
     // A merge after a person's edit would mix versions that no gate has seen.
-    let is_outdated = state == Some(Conflicting) || !agree(view, &answer.values, &release.replaced);
+    let is_outdated =
+        (state == Some(Conflicting) && !release.is_amended) || !agree(view, &answer.values, &release.replaced);
     // Nothing aborts a revert, so one whose pull request cannot be reopened gets another.
     let is_lost_revert = view.is_active(&release.id) && answer.proposal.as_ref().is_some_and(|it| it.is_deleted);
-    (!is_wanted || is_outdated || is_lost_revert).then_some(Event::Unwanted)
+    let is_kept = is_wanted || (may_stay && stays_open && release.is_amended);
+    (!is_kept || is_outdated || is_lost_revert).then_some(Event::Unwanted)
 }
 
 /// Moves a pending release on, and puts it back into the record unless it has ended.
@@ -120,9 +134,9 @@ fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
         pending.number = Some(proposal.request.number);
         pending.head = pending.head.take().or(proposal.pushed.clone());
         release.link = Some(proposal.request.url.clone());
+        release.is_amended = view.app.is_some() && proposal.is_amended(pending.head.as_deref());
     } else {
-        let repository = view.target.url.trim_end_matches('/').trim_end_matches(".git");
-        release.link = Some(format!("{repository}/commit/{}", answer.head));
+        release.link = Some(release::link_to(view, &answer.head));
     }
 }
 
@@ -178,7 +192,11 @@ fn expected(view: &View, record: &Record) -> Option<Values> {
 fn note_edit(view: &View, record: &mut Record, expected: &Values, answer: &Answer) {
     if !agree(view, &answer.values, expected) {
         record.edit.take_if(|edit| edit.values != answer.values);
-        record.edit.get_or_insert_with(|| Edit { values: answer.values.clone(), resumed: view.resumed() });
+        record.edit.get_or_insert_with(|| Edit {
+            values: answer.values.clone(),
+            resumed: view.resumed(),
+            adoption: None,
+        });
         return;
     }
     record.edit = None;
@@ -200,6 +218,16 @@ fn begin(
     answer: &Answer,
     now: Timestamp,
 ) -> Option<Obstacle> {
+    if view.app.is_some() {
+        record.has_updater = answer.has_updater;
+        if adoption::is_due(view, record) || !agree(view, &answer.values, &expected(view, record)?) {
+            match adoption::adopt(view, record, answer, now) {
+                Ok(release) => commit(view, record, release?, answer),
+                Err(why) => return Some(Obstacle::Write((ChangedInGit, why.into()))),
+            }
+            return None;
+        }
+    }
     let expected = expected(view, record)?;
     note_edit(view, record, &expected, answer);
     // The goal's values depend on what was just noted, so that is recorded first.
@@ -225,6 +253,7 @@ fn begin(
     if let Some(refusal) = guards::check(view, record, goal) {
         return Some(Obstacle::Write(refusal));
     }
+    release.note = release::note_on_return(record).filter(|_| release.goes_back);
     release.phase = if view.target.pull_request { Phase::Proposing } else { Phase::Pushing };
     let attempt = fnv(&format!("{:?} {} {}", view.holder.uid(), record.serial, answer.head), 8);
     record.pending = Some(Pending {

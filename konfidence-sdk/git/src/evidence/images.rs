@@ -45,14 +45,8 @@ impl<'a> Component<'a> {
         parts.zip(split(image).0.rsplit('/')).take_while(|(own, other)| own == other).count()
     }
 
-    /// Returns whether `image` has this version. A chart that has a digest often leaves the tag out.
     fn has_version_of(&self, image: &str) -> bool {
-        let (_, version) = split(image);
-        if self.version.digest.is_empty() {
-            version.split('@').next() == Some(&self.version.tag)
-        } else {
-            version.ends_with(&self.version.digest)
-        }
+        has_version(image, &self.version)
     }
 
     pub(super) fn label(&self) -> String {
@@ -60,8 +54,24 @@ impl<'a> Component<'a> {
     }
 }
 
+/// Returns whether `image` has the `wanted` version. A chart that has a digest often leaves the tag out.
+pub(super) fn has_version(image: &str, wanted: &Version) -> bool {
+    let (_, version) = split(image);
+    if wanted.digest.is_empty() {
+        version.split('@').next() == Some(&wanted.tag)
+    } else {
+        version.ends_with(&wanted.digest)
+    }
+}
+
+/// Returns the images of an object's workloads, and those that Argo CD reports.
+pub(super) fn all_images(object: &Observed) -> impl Iterator<Item = &str> {
+    let read = object.workloads.iter().flat_map(|workload| &workload.images).map(String::as_str);
+    read.chain(object.body.iter().flat_map(|body| reported(object, body)).map(|it| it.image))
+}
+
 /// Splits an image into its name, and its tag with its digest.
-fn split(image: &str) -> (&str, &str) {
+pub(super) fn split(image: &str) -> (&str, &str) {
     let last = image.rfind('/').unwrap_or(0);
     image[last..].find([':', '@']).map_or((image, "latest"), |end| (&image[..last + end], &image[last + end + 1..]))
 }

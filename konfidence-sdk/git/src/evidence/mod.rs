@@ -10,12 +10,14 @@
 //! |---|---|
 //! | `argocd`, `flux` | each applier's own sync and health |
 //! | `images` | which workloads have a component's version |
+//! | `learning` | which image belongs to a field that names none |
 //! | `statuses` | versions that only an applier's status shows |
 //! | `pods` | the rollouts and pods of the workloads, and whose fault a failure is |
 
 mod argocd;
 mod flux;
 mod images;
+pub(crate) mod learning;
 mod pods;
 mod statuses;
 #[cfg(test)]
@@ -28,7 +30,7 @@ use jiff::Timestamp;
 use konfidence_types::git::GitTarget;
 
 use crate::fields::{self, Values};
-use crate::observe::{Kind, Observed};
+use crate::observe::{Kind, Neighbours, Observed, in_cluster};
 use crate::record::{Before, Phase, Release};
 
 /// The state of one row. Later ones outrank earlier ones.
@@ -154,6 +156,13 @@ impl<'a> Case<'a> {
             Kind::Kustomization => flux::kustomization(self, object, body),
             Kind::Deployment | Kind::StatefulSet => return None,
         };
+        // An object that applies other apps too fails no release. It holds one unless a neighbour's workload explains it (V28).
+        let state = match (object.neighbours, state) {
+            (None, _) | (_, State::Running | State::Old) => state,
+            (Some(Neighbours::Troubled), _) if !object.workloads.is_empty() => State::Running,
+            (_, State::Applied) => State::Waiting,
+            _ => state.min(State::Unhealthy),
+        };
         Some(Row::applier(state, &object.name, &predicate))
     }
 
@@ -190,6 +199,48 @@ impl<'a> Case<'a> {
     }
 }
 
+/// Returns the verdict and all rows, and notes in `release` what they have shown. Each cluster has to show it by itself (V37).
+pub(crate) fn judge(
+    target: &GitTarget,
+    release: &mut Release,
+    charts: &BTreeSet<String>,
+    revisions: Option<&BTreeMap<String, Values>>,
+    observed: &[Observed],
+    now: Timestamp,
+) -> (Row, Vec<Row>) {
+    let has_several = target.app.as_ref().is_some_and(|app| app.clusters.len() > 1);
+    let mut verdicts = Vec::new();
+    let mut rows = Vec::new();
+    for objects in observed.chunk_by(|one, other| one.name.cluster == other.name.cluster) {
+        let cluster = &objects[0].name.cluster;
+        if has_several {
+            release.seen_in = release.seen_by_cluster.remove(cluster).unwrap_or_default();
+        }
+        let mut table = Case::new(target, release, charts, revisions, now).table(objects);
+        for row in table.rows.iter_mut().filter(|row| row.source == Source::Workload && !cluster.is_empty()) {
+            row.text = format!("{}, {}", in_cluster(cluster).trim_start(), row.text);
+        }
+        if release.is_adopted && release.required.is_empty() && table.seen_in.is_empty() {
+            let remedy =
+                "shows none of the versions; name the `image` of a field, or observe the object that deploys them";
+            table.rows.push(Row::applier(State::Unknown, &objects[0].name, remedy));
+        }
+        verdicts.push(verdict(&table.rows, release));
+        release.fetched_by.extend(table.fetched_by);
+        release.seen_by_cluster.extend(has_several.then(|| (cluster.clone(), table.seen_in.clone())));
+        release.seen_in = table.seen_in;
+        rows.extend(table.rows);
+    }
+    // Once a release has run, a rollout in one cluster must not hide a fault in another.
+    let rank = |row: &Row| if release.phase == Phase::Running && is_normal(row) { State::Waiting } else { row.state };
+    (verdicts.into_iter().max_by_key(rank).unwrap_or_else(|| verdict(&[], release)), rows)
+}
+
+/// A rollout that is under way is normal once the release has run, so it must not hide a failure or a change by hand.
+fn is_normal(row: &Row) -> bool {
+    row.state == State::Applied || (row.state == State::Unhealthy && row.source == Source::Applier)
+}
+
 /// Returns the row that decides about `release`.
 ///
 /// Until the release has run, each required component needs a row that shows it, so an empty table is never an agreement. Afterwards,
@@ -203,9 +254,6 @@ pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
         (Source::Applier, State::Old) | (_, State::Waiting | State::Unknown) => !has_run,
         _ => true,
     };
-    // A rollout that is under way is normal once the release has run, so it must not hide a failure or a change by hand.
-    let is_normal =
-        |row: &Row| row.state == State::Applied || (row.state == State::Unhealthy && row.source == Source::Applier);
     // An applier explains why a workload waits, and a pod explains why an applier fails.
     let explains =
         |row: &Row| (row.source == Source::Applier) == (row.state <= State::Old || row.state == State::Applied);

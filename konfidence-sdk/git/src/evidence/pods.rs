@@ -31,8 +31,7 @@ impl Case<'_> {
         let baseline = &self.release.baseline;
         let is_old = |pod: &&Pod| baseline.proven_templates.contains(&pod.template) && !self.has_made(workload, pod);
         let mut old = workload.pods.iter().filter(is_old);
-        baseline.unhealthy.contains(&workload.name.to_string())
-            || old.any(|pod| !pod.is_ready || pod.trouble(self.now).is_some())
+        baseline.unhealthy.contains(&workload.id()) || old.any(|pod| !pod.is_ready || pod.trouble(self.now).is_some())
     }
 }
 

@@ -102,7 +102,8 @@ fn helm_releases(case: &Case<'_>, component: &Component<'_>, releases: &[(&Obser
 
 /// With `valuesFrom`, all that shows new values is another upgrade. Each changed file needs one.
 fn by_new_attempts(case: &Case<'_>, component: &Component<'_>, releases: &[(&Observed, &Body)]) -> Vec<Row> {
-    if !case.release.required.contains(component.name) {
+    // Nothing is known about the attempts before an adoption.
+    if !case.release.required.contains(component.name) || case.release.is_adopted {
         return Vec::new();
     }
     let (upgraded, others): (Vec<_>, Vec<_>) =
@@ -115,6 +116,11 @@ fn by_new_attempts(case: &Case<'_>, component: &Component<'_>, releases: &[(&Obs
 }
 
 fn kustomization(case: &Case<'_>, component: &Component<'_>, object: &Observed, body: &Body) -> Option<Row> {
+    if component.fields.iter().any(|field| fields::is_git_ref(field)) {
+        let has_applied = case.has_fetched(object) == Some(true)
+            && object.synced_revision(case.target) == object.revision(case.target);
+        return has_applied.then(|| has(object, component));
+    }
     if component.image.is_none() {
         let applied = text(&body.status["lastAppliedRevision"]);
         return is_same_chart_version(applied, &component.version.tag).then(|| has(object, component));

@@ -23,6 +23,8 @@ pub(crate) struct Question {
     pub(crate) target: GitTarget,
     pub(crate) serial: u64,
     pub(crate) pending: Option<Pending>,
+    /// The vector that an app asks for meanwhile. A newer one has the pull request read again before it is replaced.
+    pub(crate) wanted: Option<String>,
     /// What the status of a pull request is to show.
     pub(crate) are_gates_open: bool,
 }
@@ -37,6 +39,8 @@ pub struct Exchange {
     pub(crate) history_since: Option<String>,
     /// What the cluster shows as this run begins, while a release is pending.
     pub(crate) baseline: Option<Baseline>,
+    /// For an app: a commit with the recorded values, and those. The commit that has changed them is looked for.
+    pub(crate) known: Option<(Option<String>, Values)>,
     /// The answer of the last run, from which this one takes what cannot have changed.
     pub(crate) last: Option<Arc<Answer>>,
     /// Zero for a new question. A repetition may use the head that another stage has fetched.
@@ -54,6 +58,12 @@ pub(crate) struct Answer {
     /// The exchange's baseline, if the branch is known not to have had the pending values when that was taken (V14).
     pub(crate) baseline: Option<Baseline>,
     pub(crate) proposal: Option<Proposal>,
+    /// The commit of another writer that has set the values, if that was found.
+    pub(crate) origin: Option<LoggedCommit>,
+    /// Whether a comment marks a field for another updater.
+    pub(crate) has_updater: bool,
+    /// How often the same question has been answered in a row with the same values.
+    repetitions: u32,
 }
 
 impl Exchange {
@@ -63,10 +73,12 @@ impl Exchange {
         let Question { remote, target, pending, .. } = &self.question;
         let mut answer = Answer::default();
         let mut pushed = None;
-        if let Some(pending) = pending {
+        answer.proposal = self.resting_proposal().cloned();
+        let acting = pending.as_ref().filter(|_| answer.proposal.is_none());
+        if let Some(pending) = acting {
             (pushed, answer.proposal) = self.act(git, pending).await?;
         }
-        let max_age = match pending.as_ref().map(|pending| &pending.release.phase) {
+        let max_age = match acting.map(|pending| &pending.release.phase) {
             // The push has lost its race, and so has just shown the head.
             Some(Phase::Pushing) => Duration::from_secs(5),
             Some(_) => Duration::ZERO,
@@ -76,7 +88,15 @@ impl Exchange {
             Some(head) => head.clone(),
             None => git.head(remote, max_age).await?,
         };
-        answer.values = self.values(git, &answer.head).await?;
+        (answer.values, answer.has_updater) = fields::read_target(target, &self.files(git, &answer.head).await?)?;
+        match self.last.as_ref().filter(|last| last.values == answer.values) {
+            Some(last) => {
+                answer.origin.clone_from(&last.origin);
+                answer.repetitions = if self.max_age.is_zero() { 0 } else { last.repetitions.saturating_add(1) };
+            }
+            None if pushed.is_none() => answer.origin = self.origin(git, &answer).await,
+            None => {}
+        }
         if let Some(pending) = pending {
             let has_arrived = fields::differing(&target.fields, &answer.values, &pending.release.values).is_empty();
             answer.baseline = self.baseline.clone().filter(|_| pushed.is_some() || !has_arrived);
@@ -99,7 +119,25 @@ impl Exchange {
     }
 
     async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, Fault> {
-        fields::read(&self.question.target.fields, &self.files(git, commit).await?)
+        Ok(fields::read_target(&self.question.target, &self.files(git, commit).await?)?.0)
+    }
+
+    /// Returns the oldest of the last commits that have the values of `answer`. Later ones have changed other lines of its files.
+    async fn origin(&self, git: &dyn Git, answer: &Answer) -> Option<LoggedCommit> {
+        let Question { remote, target, .. } = &self.question;
+        let (recorded, values) = self.known.as_ref()?;
+        let since =
+            self.last.as_ref().map(|last| &last.head).or(recorded.as_ref().filter(|_| *values != answer.values))?;
+        let mut origin = None;
+        for commit in git.log(remote, since, &answer.head).await.ok()? {
+            if target.fields.iter().any(|field| commit.files.contains(&field.file)) {
+                if self.values(git, &commit.id).await.ok().as_ref() != Some(&answer.values) {
+                    break;
+                }
+                origin = Some(commit);
+            }
+        }
+        origin
     }
 
     /// Returns the commit that it has pushed to the branch, or the pull request.

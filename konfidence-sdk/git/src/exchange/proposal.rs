@@ -33,7 +33,19 @@ enum Content {
     OtherVersions,
 }
 
+/// After so many polls without a change, the host is asked about an app's pull request only in one of as many.
+const RESTING: u32 = 15;
+
+const CLOSING: &str = "Konfidence closes this pull request, because the stage has changed or has to go back. \
+    Its branch stays, with the changes that were added to it.";
+
 impl Proposal {
+    /// Returns whether it has more than the commit that was `pushed`.
+    pub(crate) fn is_amended(&self, pushed: Option<&str>) -> bool {
+        let has_moved = !self.is_deleted && pushed.is_some_and(|pushed| pushed != self.request.head);
+        self.content.map_or(has_moved, |content| content != Content::Release)
+    }
+
     fn new(request: PullRequest) -> Self {
         Self { request, is_deleted: false, pushed: None, content: None, shown: None, remark: None }
     }
@@ -44,12 +56,26 @@ pub(crate) fn is_open(request: &PullRequest) -> bool {
 }
 
 impl Exchange {
+    /// Returns the last state of a pull request about which the host is not asked this time. Hundreds of open ones would use
+    /// up its rate limit, and a merge shows on the branch.
+    pub(crate) fn resting_proposal(&self) -> Option<&Proposal> {
+        let Question { target, are_gates_open, .. } = &self.question;
+        let last =
+            self.last.as_ref().filter(|_| target.app.is_some() && !target.auto_merge && !self.max_age.is_zero())?;
+        let is_resting = last.repetitions > RESTING && last.repetitions % RESTING != 0;
+        last.proposal.as_ref().filter(|proposal| is_resting && (*are_gates_open || proposal.shown == Some(false)))
+    }
+
     /// Closes the pull request, if there is one.
     pub(super) async fn withdraw(&self, git: &dyn Git, pending: &Pending) -> Result<Option<Proposal>, GitError> {
         let remote = &self.question.remote;
         let request = git.pull_request(remote, &pending.branch, pending.number).await?;
         if let Some(request) = request.as_ref().filter(|request| is_open(request)) {
             git.close(remote, request.number).await?;
+            if self.question.target.app.is_some() && pending.head.as_ref() != Some(&request.head) {
+                // A token that may not comment must not hold up a revert.
+                _ = git.comment(remote, request.number, CLOSING).await;
+            }
         }
         Ok(request.map(Proposal::new))
     }
@@ -104,7 +130,7 @@ impl Exchange {
         }
         let Question { remote, target, .. } = &self.question;
         let files = self.files(git, head).await?;
-        let values = fields::read(&target.fields, &files);
+        let values = fields::read_target(target, &files).map(|(values, _)| values);
         if !values.is_ok_and(|values| fields::differing(&target.fields, &values, &pending.release.values).is_empty()) {
             return Ok(Content::OtherVersions);
         }

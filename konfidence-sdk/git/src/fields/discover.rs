@@ -8,9 +8,72 @@ use super::path::join;
 /// The keys that tell the elements of a list apart.
 const SELECTORS: [&str; 5] = ["name", "chart", "path", "repoURL", "ref"];
 
+/// Returns the key and the value by which an element of a list is found.
+pub(super) fn selector(element: &Node) -> Option<(&str, &str)> {
+    SELECTORS.iter().find_map(|key| Some((*key, element.get(key)?.text()?)))
+}
+
+fn beside<'a>(map: &'a Node, key: &str) -> Option<&'a str> {
+    map.get(key)?.text().filter(|text| !text.is_empty() && !text.contains(['$', '{', ' ']))
+}
+
+/// Returns the image that a map names beside its tag.
+pub(super) fn image_in(map: &Node) -> Option<String> {
+    let image = ["newName", "repository", "image", "name"].into_iter().find_map(|key| beside(map, key))?;
+    Some(beside(map, "registry").map_or(image.to_owned(), |registry| format!("{registry}/{image}")))
+}
+
+/// Returns the chart that a map names beside its version.
+pub(super) fn chart_in(map: &Node) -> Option<&str> {
+    beside(map, "chart").or(beside(map, "repository").or(beside(map, "repo")).and(beside(map, "name")))
+}
+
+/// Returns the address of that chart, if it is in an OCI registry. Argo CD writes those without a scheme.
+fn oci_chart_in(map: &Node) -> Option<String> {
+    let of_argocd =
+        beside(map, "repoURL").map(|url| url.trim_start_matches("oci://")).filter(|url| !url.contains("://"));
+    let repository = of_argocd.or_else(|| beside(map, "repository").or(beside(map, "repo"))?.strip_prefix("oci://"))?;
+    Some(format!("{}/{}", repository.trim_end_matches('/'), chart_in(map)?))
+}
+
+/// Returns `text` as a name that Kubernetes accepts.
+pub(crate) fn plain_name(text: &str) -> String {
+    let name = text.to_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+    format!("{name:.49}").trim_matches('-').into()
+}
+
+/// Returns the name of the repository in a remote base such as `https://host/acme/web/deploy?ref=`.
+pub(crate) fn repository_of(base: &str) -> &str {
+    let path = base.split_once("://").map_or(base, |(_, rest)| rest).split('?').next().unwrap_or_default();
+    path.split(['/', ':']).take(3).last().unwrap_or_default().trim_end_matches(".git")
+}
+
+/// Returns a field for each line that ends with `# konfidence: COMPONENT`.
+pub(super) fn marked_lines(file: &str, text: &str) -> Vec<GitField> {
+    let fields = text.lines().filter_map(|line| line.rsplit_once("# konfidence: ")).map(|(_, component)| {
+        let mut field = GitField::default();
+        field.component = component.trim().into();
+        field.file = file.into();
+        field
+    });
+    fields.filter(|field| field.component == plain_name(&field.component)).collect()
+}
+
+/// Returns why nothing is found in a file that may well have a version.
+pub(crate) fn why_skipped(file: &str, text: &str) -> Option<String> {
+    let may_have_version = ["tag", "Tag", "image", "version"].iter().any(|word| text.contains(&format!("{word}:")));
+    let line = located::parse(text.trim_start_matches('\u{feff}'))
+        .err()
+        .filter(|_| may_have_version && marked_lines(file, text).is_empty())?;
+    Some(format!("{file}:{line}: {NOT_YAML}"))
+}
+
+pub(super) const NOT_YAML: &str =
+    "this is not YAML; correct it, or in a template end each version's line with `# konfidence: NAME`";
+
 /// Returns the likely fields of one file. A field has no `image` if the file does not name that.
 pub(crate) fn discover(stage: &str, file: &str, text: &str) -> Vec<GitField> {
-    let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+    let Ok(documents) = located::parse(text.trim_start_matches('\u{feff}')) else { return marked_lines(file, text) };
     let mut search = Search { file, document: None, found: Vec::new() };
     for document in &documents {
         let title =
@@ -26,7 +89,13 @@ pub(crate) fn discover(stage: &str, file: &str, text: &str) -> Vec<GitField> {
             .get("metadata")
             .and_then(|metadata| metadata.get("name")?.text())
             .filter(|name| !name.contains(stage));
+        let known = search.found.len();
         search.walk(document, "", name.or(stem).unwrap_or("app"));
+        // The tag of Flux's `OCIRepository` belongs to its URL.
+        let url = document.get("spec").and_then(|spec| beside(spec, "url")?.strip_prefix("oci://"));
+        for field in search.found[known..].iter_mut().filter(|_| url.is_some()) {
+            field.image = url.map(str::to_owned);
+        }
     }
     search.found
 }
@@ -38,7 +107,7 @@ struct Search<'a> {
 }
 
 /// Returns the form of a value that holds a tag, a digest or both.
-fn form_of(version: &str) -> &'static str {
+pub(super) fn form_of(version: &str) -> &'static str {
     match version.find("sha256:") {
         None => "{tag}",
         Some(0) => "{digest}",
@@ -49,12 +118,7 @@ fn form_of(version: &str) -> &'static str {
 impl Search<'_> {
     fn add(&mut self, path: String, name: &str, image: Option<&str>, form: &str) {
         let mut field = GitField::default();
-        field.component = name
-            .rsplit('/')
-            .next()
-            .unwrap_or(name)
-            .to_lowercase()
-            .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+        field.component = plain_name(name.rsplit('/').next().unwrap_or(name));
         field.file = self.file.into();
         field.document.clone_from(&self.document);
         field.path = Some(path);
@@ -69,7 +133,14 @@ impl Search<'_> {
             located::parse(text).unwrap_or_default().iter().for_each(|inner| self.walk(inner, path, owner));
         }
         for element in node.items() {
-            if let Some((key, value)) = SELECTORS.iter().find_map(|key| Some((key, element.get(key)?.text()?))) {
+            if let Some((base, _)) = element.text().and_then(|text| text.split_once("?ref=")) {
+                self.add(
+                    path.into(),
+                    &format!("{}-ref", repository_of(base)),
+                    None,
+                    &format!("{base}?ref={{version}}"),
+                );
+            } else if let Some((key, value)) = selector(element) {
                 self.walk(element, &format!("{path}[{key}={value}]"), owner);
             }
         }
@@ -94,18 +165,17 @@ impl Search<'_> {
 
     /// Adds an entry of `map` if it looks like a version.
     fn judge(&mut self, map: &Node, path: String, owner: &str, (key, value): (&str, &str)) {
-        let beside = |name: &str| map.get(name)?.text().filter(|text| !text.is_empty());
-        let chart = beside("chart").or(beside("repository").or(beside("repo")).and(beside("name")));
+        let has_registry = value.split_once('/').is_some_and(|(host, _)| host.contains('.') && !host.starts_with('.'));
         match key {
-            "version" | "targetRevision" if let Some(chart) = chart => self.add(path, chart, None, "{version}"),
+            "version" | "targetRevision" if let Some(chart) = chart_in(map) => {
+                self.add(path, chart, oci_chart_in(map).as_deref(), "{version}")
+            }
             "version" if path == "spec.chart.spec.version" => self.add(path, owner, None, "{version}"),
             "tag" | "newTag" | "imageTag" | "image_tag" | "digest" => {
-                let image = ["newName", "repository", "image", "name"].into_iter().find_map(beside);
-                let image = image
-                    .map(|image| beside("registry").map_or(image.to_owned(), |registry| format!("{registry}/{image}")));
+                let image = image_in(map);
                 self.add(path, image.as_deref().unwrap_or(owner), image.as_deref(), form_of(value));
             }
-            "image" => {
+            _ if key == "image" || (has_registry && (key.ends_with("Image") || path.ends_with("from.name"))) => {
                 let name = value.rfind('/').unwrap_or(0);
                 if let Some(end) = value[name..].find([':', '@']).map(|end| name + end) {
                     self.add(
@@ -116,7 +186,7 @@ impl Search<'_> {
                     );
                 }
             }
-            "value" if beside("name").is_some_and(|name| name.rsplit('.').next() == Some("tag")) => {
+            "value" if beside(map, "name").is_some_and(|name| name.rsplit('.').next() == Some("tag")) => {
                 self.add(path, owner, None, form_of(value));
             }
             _ if owner == "substitute" && ["tag", "version"].iter().any(|end| key.to_lowercase().ends_with(end)) => {

@@ -1,7 +1,8 @@
 //! The form of a field's value, such as `{tag}` or `ghcr.io/acme/web:{tag}@{digest}`.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use konfidence_types::git::GitField;
 use regex::Regex;
@@ -18,10 +19,33 @@ const PLACEHOLDERS: [(&str, &str); 3] = [
 
 pub(crate) struct Form<'a> {
     field: &'a GitField,
-    pattern: Regex,
+    /// The text before the first placeholder.
+    prefix: &'a str,
+    /// The pattern of the rest.
+    pattern: Arc<Regex>,
 }
 
-pub(super) fn text(field: &GitField) -> &str {
+/// Returns the text before the first placeholder.
+pub(crate) fn prefix(form: &str) -> &str {
+    &form[..["{tag}", "{version}", "{digest}"].iter().filter_map(|name| form.find(name)).min().unwrap_or(0)]
+}
+
+/// Returns a compiled pattern. Without their prefixes, thousands of fields have only a few.
+fn compiled(pattern: String) -> Option<Arc<Regex>> {
+    static KNOWN: Mutex<BTreeMap<String, Option<Arc<Regex>>>> = Mutex::new(BTreeMap::new());
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if known.len() > 64 {
+        known.clear();
+    }
+    known.entry(pattern).or_insert_with_key(|pattern| Regex::new(pattern).ok().map(Arc::new)).clone()
+}
+
+/// Returns whether a field holds the revision of a remote base, which only the applied commit confirms.
+pub(crate) fn is_git_ref(field: &GitField) -> bool {
+    text(field).contains("ref={version}")
+}
+
+pub(crate) fn text(field: &GitField) -> &str {
     field.value.as_deref().unwrap_or("{tag}")
 }
 
@@ -43,27 +67,35 @@ impl<'a> Form<'a> {
     /// A form that begins with a placeholder is the whole value. Any other is found within the value.
     pub(crate) fn of(field: &'a GitField) -> Result<Self, Fault> {
         let form = text(field);
+        let (prefix, rest) = form.split_at(prefix(form).len());
         let pattern =
-            PLACEHOLDERS.iter().fold(regex::escape(form), |pattern, (name, values)| pattern.replace(name, values));
-        let pattern = if form.starts_with('{') { format!("^{pattern}$") } else { pattern };
-        let pattern = Regex::new(&pattern).ok().filter(|pattern| pattern.captures_len() > 1);
+            PLACEHOLDERS.iter().fold(regex::escape(rest), |pattern, (name, values)| pattern.replace(name, values));
+        let end = if form.starts_with('{') { "$" } else { "" };
+        let pattern = compiled(format!("^{pattern}{end}")).filter(|pattern| pattern.captures_len() > 1);
         let mistake = || {
             Fault::Target(format!(
                 "the value {form:?} of a field in {} needs {{tag}}, {{digest}} or {{version}}, each at most once",
                 field.file
             ))
         };
-        Ok(Self { field, pattern: pattern.ok_or_else(mistake)? })
+        Ok(Self { field, prefix, pattern: pattern.ok_or_else(mistake)? })
     }
 
     /// Returns the only part of `value` that has this form.
     pub(super) fn find(&self, value: &str) -> Option<Range<usize>> {
-        let mut found = self.pattern.find_iter(value).map(|found| found.range());
+        let starts = value.match_indices(self.prefix).take(if self.prefix.is_empty() { 1 } else { usize::MAX });
+        let found = starts.filter_map(|(start, prefix)| {
+            let rest = start + prefix.len();
+            Some(start..rest + self.pattern.find(&value[rest..])?.end())
+        });
+        // A branch such as `release/1.4` would be taken for `release`.
+        let mut found = found.filter(|found| !is_git_ref(self.field) || !value[found.end..].starts_with('/'));
         found.next().filter(|_| found.next().is_none())
     }
 
     pub(crate) fn version(&self, value: &str) -> Version {
-        let part = |name| Some(self.pattern.captures(value)?.name(name)?.as_str().to_owned());
+        let part =
+            |name| Some(self.pattern.captures(value.strip_prefix(self.prefix)?)?.name(name)?.as_str().to_owned());
         Version { tag: part("tag").unwrap_or_default(), digest: part("digest").unwrap_or_default() }
     }
 
@@ -72,7 +104,7 @@ impl<'a> Form<'a> {
         // Helm stores the plus of a version as an underscore in a tag.
         let value = form
             .replace("{digest}", &version.digest)
-            .replace("{version}", &version.tag.replace('_', "+"))
+            .replace("{version}", &version.tag.replace('_', if is_git_ref(self.field) { "_" } else { "+" }))
             .replace("{tag}", &version.tag);
         if self.find(&value) != Some(0..value.len()) {
             let GitField { component, file, .. } = self.field;

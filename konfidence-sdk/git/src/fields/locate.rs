@@ -19,11 +19,19 @@ pub(super) struct Place {
     /// Whether it is a whole scalar without quotes.
     pub(super) is_bare: bool,
     pub(super) has_digest_beside: bool,
+    /// Whether a comment marks it for another updater.
+    pub(super) is_marked: bool,
 }
 
 impl Place {
     fn new(text: &str, span: Range<usize>, is_bare: bool) -> Self {
-        Self { line: text[..span.start].matches('\n').count() + 1, span, is_bare, has_digest_beside: false }
+        Self {
+            line: text[..span.start].matches('\n').count() + 1,
+            span,
+            is_bare,
+            has_digest_beside: false,
+            is_marked: false,
+        }
     }
 }
 
@@ -45,9 +53,8 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
     }
     let mut lines = text.lines().skip(place.line.saturating_sub(2));
     let above = if place.line > 1 { lines.next().filter(|line| line.trim_start().starts_with('#')) } else { None };
-    if above.into_iter().chain(lines.next()).any(|line| OTHER_UPDATERS.iter().any(|mark| line.contains(mark))) {
-        return Err(refusal("a comment marks this value for another updater; remove that comment"));
-    }
+    place.is_marked =
+        above.into_iter().chain(lines.next()).any(|line| OTHER_UPDATERS.iter().any(|mark| line.contains(mark)));
     let value = &text[place.span.clone()];
     if value.starts_with('*') && place.is_bare {
         return Err(refusal("this is an alias; name the value with its anchor"));
@@ -92,7 +99,7 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
         )
     })?;
     let wanted = field.document.as_ref().map(|name| name.split_once('/').unwrap_or((name, "")));
-    let mut search = Search { text, found: Vec::new() };
+    let mut search = Search { text, form: Form::of(field)?, found: Vec::new() };
     for document in documents.iter().filter(|document| wanted.is_none_or(|(kind, name)| document.is_object(kind, name)))
     {
         let sops =
@@ -111,6 +118,7 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
 
 struct Search<'a> {
     text: &'a str,
+    form: Form<'a>,
     found: Vec<Place>,
 }
 
@@ -125,6 +133,14 @@ impl Search<'_> {
                 let span = start.map_or(span, |start| start..start + value.len());
                 self.found
                     .push(Place { has_digest_beside, ..Place::new(self.text, span, *style == ScalarStyle::Plain) });
+            }
+            // The texts in a list such as `resources` have no key, so the field's form tells them apart.
+            ([], Content::List(items)) => {
+                for item in items {
+                    if item.text().is_some_and(|text| self.form.find(text).is_some()) {
+                        self.walk(item, offset, &[], false);
+                    }
+                }
             }
             // The lines of a block scalar are YAML with a deeper indentation, so the spans in them are those of the file.
             (_, Content::Scalar(_, ScalarStyle::Literal)) => {

@@ -1,17 +1,18 @@
 //! The fields that hold a stage's versions: how they are read, and the edit that changes nothing else (V3 to V5).
 
 pub(crate) mod discover;
-mod form;
+pub(crate) mod form;
 mod locate;
-mod path;
+pub(crate) mod path;
+pub(crate) mod patterns;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use form::{Form, is_chart, is_pinned};
+pub(crate) use form::{Form, is_chart, is_git_ref, is_pinned};
 use konfidence_sdk_base::located::{self, Content, Node};
-use konfidence_types::git::GitField;
+use konfidence_types::git::{GitField, GitTarget};
 use locate::locate;
 use path::Segment;
 use serde_json::Value;
@@ -36,13 +37,17 @@ pub(crate) fn key(field: &GitField) -> String {
 
 /// Returns whether two fields of one branch may name the same value, however their paths are spelt.
 pub(crate) fn is_same_place(one: &GitField, other: &GitField) -> bool {
+    if one.file != other.file {
+        return false;
+    }
     let is_same_path = match (&one.path, &other.path) {
         (Some(one), Some(other)) => path::parse(one) == path::parse(other),
         (None, None) => one.component == other.component,
         _ => false,
     };
     let documents = one.document.as_ref().zip(other.document.as_ref());
-    one.file == other.file && is_same_path && documents.is_none_or(|(one, other)| one == other)
+    let is_other_item = is_git_ref(one) && is_git_ref(other) && one.value != other.value;
+    is_same_path && !is_other_item && documents.is_none_or(|(one, other)| one == other)
 }
 
 /// Returns what a live object has at the field's path, if that has the field's form. `spec` is the object's spec.
@@ -79,12 +84,26 @@ fn text_of<'a>(field: &GitField, files: &'a Files) -> Result<&'a str, Fault> {
 
 /// Returns the value of each field, or why one cannot be used.
 pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, Fault> {
+    Ok(read_marked(fields, files, false)?.0)
+}
+
+/// Returns the same, and whether a field is marked for another updater. Only the first stage of an app may be (V31).
+pub(crate) fn read_target(target: &GitTarget, files: &Files) -> Result<(Values, bool), Fault> {
+    read_marked(&target.fields, files, target.app.as_ref().is_some_and(|app| app.source.is_none()))
+}
+
+pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: bool) -> Result<(Values, bool), Fault> {
+    let mut has_updater = false;
     let mut values = Values::new();
     let mut taken = BTreeSet::new();
     for field in fields {
         let text = text_of(field, files)?;
         let place = locate(field, text)?;
         let refusal = |why: &str| Err(Fault::at(&field.file, place.line, why));
+        has_updater |= place.is_marked;
+        if place.is_marked && !allows_updaters {
+            return refusal("a comment marks this value for another updater; remove that comment");
+        }
         if !taken.insert((&field.file, place.span.start)) {
             return refusal("two fields name this value; give each stage a value of its own");
         }
@@ -92,8 +111,9 @@ pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, Fault> 
             return refusal("a digest stands beside this tag, and would keep the old image; add a field with {digest}");
         }
         if let Some([lock, vendored]) = neighbours(field) {
-            let is_vendored =
-                files.get(&vendored).is_some_and(|names| names.lines().any(|name| name.starts_with(&field.component)));
+            let is_vendored = files.get(&vendored).is_some_and(|names| {
+                names.lines().any(|name| name.starts_with(field.component.trim_end_matches("-chart")))
+            });
             if is_vendored || files.contains_key(&lock) {
                 let pin = if is_vendored { vendored } else { lock };
                 return refusal(&format!("Helm would keep the version in {pin}; remove that from git"));
@@ -101,7 +121,7 @@ pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, Fault> 
         }
         values.insert(key(field), text[place.span].to_owned());
     }
-    Ok(values)
+    Ok((values, has_updater))
 }
 
 /// Returns the files that change if the fields get these values.

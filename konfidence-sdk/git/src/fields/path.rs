@@ -1,9 +1,9 @@
 //! Paths such as `images[name=web].newTag` and `metadata.labels."app.kubernetes.io/version"`.
 
-pub(super) use konfidence_sdk_base::path::Segment;
+pub(crate) use konfidence_sdk_base::path::Segment;
 
 /// Returns `None` also for a position in a list, which would name another element after an edit.
-pub(super) fn parse(path: &str) -> Option<Vec<Segment>> {
+pub(crate) fn parse(path: &str) -> Option<Vec<Segment>> {
     konfidence_sdk_base::path::parse(path).filter(|all| !all.iter().any(|it| matches!(it, Segment::Index(_))))
 }
 

@@ -3,10 +3,13 @@
 //! | module | has |
 //! |---|---|
 //! | `read` | the requests, which stay within what an admin has granted |
+//! | `cache`, `apps` | the same for apps, from one cache for each cluster |
 //! | `argocd`, `flux` | what the status of each applier says |
 //! | `workloads` | what is kept of a workload and its pods |
 
+pub(crate) mod apps;
 pub(crate) mod argocd;
+pub(crate) mod cache;
 pub(crate) mod flux;
 pub mod kinds;
 pub(crate) mod read;
@@ -36,6 +39,8 @@ pub(crate) enum Kind {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Name {
+    /// Empty: that of the controllers.
+    pub(crate) cluster: String,
     pub(crate) kind: Kind,
     pub(crate) namespace: String,
     pub(crate) object: String,
@@ -52,7 +57,7 @@ impl Name {
             && is_name(namespace)
             && is_name(object)
         {
-            return Ok(Self { kind, namespace: namespace.into(), object: object.into() });
+            return Ok(Self { cluster: String::new(), kind, namespace: namespace.into(), object: object.into() });
         }
         Err(Fault::Target(format!(
             "{text:?} cannot be observed; write KIND/NAMESPACE/NAME with Application, HelmRelease, Kustomization, Deployment or StatefulSet"
@@ -62,8 +67,25 @@ impl Name {
 
 impl fmt::Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} {}/{}", self.kind, self.namespace, self.object)
+        write!(f, "{:?} {}/{}{}", self.kind, self.namespace, self.object, in_cluster(&self.cluster))
     }
+}
+
+/// Returns what follows the name of an object in `cluster`.
+pub(crate) fn in_cluster(cluster: &str) -> String {
+    if cluster.is_empty() { String::new() } else { format!(" in the cluster {cluster}") }
+}
+
+/// Returns the last part of an image's name, which a mirror keeps.
+pub(crate) fn image_name(image: &str) -> &str {
+    image.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or(image)
+}
+
+/// The state of the other apps' workloads in an object that they share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Neighbours {
+    Settled,
+    Troubled,
 }
 
 /// Whether the pods of an observed object were read.
@@ -84,6 +106,8 @@ pub(crate) struct Observed {
     pub(crate) body: Option<Body>,
     /// Another stage that observes it too. It then shows neither a version nor a failure of this one.
     pub(crate) shared_with: Option<String>,
+    /// `None`: it applies no other app.
+    pub(crate) neighbours: Option<Neighbours>,
     pub(crate) sight: Sight,
     pub(crate) workloads: Vec<Workload>,
     /// The workloads that it lists, and that do not exist.
@@ -91,6 +115,18 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
+    fn new(name: Name, body: Option<Body>) -> Self {
+        Self {
+            name,
+            body,
+            shared_with: None,
+            neighbours: None,
+            sight: Sight::Pods,
+            workloads: Vec::new(),
+            missing: Vec::new(),
+        }
+    }
+
     /// Returns the commit of our branch that the object has fetched, which may be empty. `None`: it does not read that branch.
     pub(crate) fn revision(&self, target: &GitTarget) -> Option<&str> {
         let body = self.body.as_ref()?;
@@ -135,7 +171,7 @@ impl Observed {
 
     /// Returns the workloads that its status lists.
     pub(crate) fn inventory(&self) -> Vec<WorkloadName> {
-        let Name { kind, namespace, object } = &self.name;
+        let Name { kind, namespace, object, .. } = &self.name;
         match (&self.body, kind) {
             (None, _) => Vec::new(),
             (Some(body), Kind::Application) => argocd::inventory(body),

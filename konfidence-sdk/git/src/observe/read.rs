@@ -35,8 +35,7 @@ impl<'a> Observer<'a> {
 
     pub(crate) async fn observe(&mut self, name: Name, shared_with: Option<String>) -> Result<Observed, StoreError> {
         let body = self.get(&name).await?;
-        let mut observed =
-            Observed { name, body, shared_with, sight: Sight::Pods, workloads: Vec::new(), missing: Vec::new() };
+        let mut observed = Observed { shared_with, ..Observed::new(name, body) };
         let Some(namespaces) = observed.workload_namespaces() else {
             return Ok(Observed { sight: Sight::Elsewhere, ..observed });
         };
@@ -90,7 +89,10 @@ impl<'a> Observer<'a> {
                 WorkloadKind::StatefulSet => Kind::StatefulSet,
                 _ => continue,
             };
-            match self.get(&Name { kind, namespace: namespace.into(), object: name.name.clone() }).await? {
+            match self
+                .get(&Name { cluster: String::new(), kind, namespace: namespace.into(), object: name.name.clone() })
+                .await?
+            {
                 Some(body) => observed.workloads.push(Workload::new(name, &body, &[])),
                 None => observed.missing.push(name),
             }

@@ -62,6 +62,9 @@ pub(crate) enum Progress {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Workload {
+    /// Empty: that of the controllers.
+    pub(crate) cluster: String,
+    pub(crate) uid: Option<String>,
     pub(crate) name: WorkloadName,
     pub(crate) images: Vec<String>,
     pub(crate) is_hook: bool,
@@ -105,6 +108,8 @@ impl Workload {
             own.retain(|pod| !has_ended(pod));
         }
         Self {
+            cluster: String::new(),
+            uid: body.metadata.uid.clone(),
             images: images(&holder["template"]["spec"]),
             is_hook: annotations
                 .map(|(key, _)| key)
@@ -113,6 +118,11 @@ impl Workload {
             progress,
             name,
         }
+    }
+
+    /// Returns what identifies it in a baseline.
+    pub(crate) fn id(&self) -> String {
+        format!("{}{}", self.name, super::in_cluster(&self.cluster))
     }
 
     pub(crate) fn is_unhealthy(&self, now: Timestamp) -> bool {

@@ -24,6 +24,10 @@ pub async fn check_conformance(git: &dyn Git, remote: &Remote) -> Result<(), Git
     let before = git.read(remote, &first, &paths).await?;
     assert_eq!((before.len(), &*before[&paths[1]]), (2, "values.yaml\n"), "a folder is listed, and no absent file");
 
+    if let Ok(listed) = git.list(remote, &first, &paths[1]).await {
+        assert_eq!(listed, [(paths[0].clone(), false)].into(), "the files below a folder are listed");
+    }
+
     let text = "\u{feff}tag: b\r\n# é";
     let mut commit = Commit {
         parent: first.clone(),

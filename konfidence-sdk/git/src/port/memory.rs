@@ -96,6 +96,13 @@ impl Git for MemoryGit {
             .collect())
     }
 
+    async fn list(&self, _: &Remote, commit: &str, folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
+        let repository = self.lock();
+        let tree = repository.trees.get(commit).ok_or_else(|| missing("commit", commit))?;
+        let below = tree.keys().filter(|path| folder.is_empty() || path.starts_with(&format!("{folder}/")));
+        Ok(below.map(|path| (path.clone(), false)).collect())
+    }
+
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
         let mut repository = self.lock();
         let branch = commit.new_branch.as_ref().unwrap_or(&remote.branch);

@@ -1,5 +1,6 @@
 //! The port to git repositories and their hosts.
 
+mod clusters;
 mod conformance;
 mod memory;
 
@@ -8,6 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
+pub use clusters::Clusters;
 pub use conformance::check_conformance;
 pub use memory::MemoryGit;
 
@@ -150,6 +152,11 @@ pub trait Git: Send + Sync + 'static {
     /// Returns those of `paths` that `commit` has. A folder has its entries' names as lines, and a link is refused.
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError>;
 
+    /// Returns the files of `commit` below `folder`, which may be empty. Each has `true` if it is a link or a submodule.
+    async fn list(&self, remote: &Remote, _commit: &str, _folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
+        Err(GitError::Refused(format!("the files of {} cannot be listed", remote.url)))
+    }
+
     /// Pushes a commit, and returns its id. Returns `None` if its parent is not the head, or if its new branch exists.
     ///
     /// Commits of different files on the same parent may be pushed together, one on top of the other.
@@ -172,6 +179,11 @@ pub trait Git: Send + Sync + 'static {
 
     /// Opens a pull request from `branch`. The first line of `message` is its title.
     async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError>;
+
+    /// Adds a comment to a pull request.
+    async fn comment(&self, remote: &Remote, _number: u64, _text: &str) -> Result<(), GitError> {
+        Err(GitError::Refused(format!("the pull requests of {} take no comments", remote.url)))
+    }
 
     /// Closes an open pull request.
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError>;

@@ -43,7 +43,7 @@ struct File {
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Repository {
+pub(super) struct Repository {
     /// Its HTTPS URL, without credentials.
     url: String,
     /// The branch that is written. Absent: `main`.
@@ -56,11 +56,23 @@ struct Repository {
     message: Option<String>,
 }
 
+impl Repository {
+    /// Returns a target in this repository that has no fields yet.
+    pub(super) fn target(&self, branch: Option<&String>) -> GitTarget {
+        let mut target = GitTarget::default();
+        target.url.clone_from(&self.url);
+        target.branch = branch.or(self.branch.as_ref()).map_or("main", String::as_str).into();
+        target.author.clone_from(&self.author);
+        target.message.clone_from(&self.message);
+        target
+    }
+}
+
 /// One name, or several.
 #[derive(JsonSchema)]
 #[schemars(untagged, inline)]
 #[expect(dead_code, reason = "it only describes a schema")]
-enum Names {
+pub(super) enum Names {
     One(String),
     Several(Vec<String>),
 }
@@ -130,7 +142,7 @@ impl Stage {
     }
 }
 
-fn require_name(field: &str, name: &str) -> Result<(), Mistake> {
+pub(super) fn require_name(field: &str, name: &str) -> Result<(), Mistake> {
     let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     if is_plain && (1..=49).contains(&name.len()) && name.trim_matches('-') == name {
         return Ok(());
@@ -174,11 +186,7 @@ impl File {
         if let Some(source) = entry.from.as_ref().filter(|source| earlier.iter().all(|stage| stage.name != **source)) {
             return Err(Mistake::new(format!("{place}.from"), format!("{source} is no stage above it; name one")));
         }
-        let mut target = GitTarget::default();
-        target.url.clone_from(&self.git.url);
-        target.branch = entry.branch.clone().or(self.git.branch.clone()).unwrap_or("main".into());
-        target.author.clone_from(&self.git.author);
-        target.message.clone_from(&self.git.message);
+        let mut target = self.git.target(entry.branch.as_ref());
         target.pull_request = entry.pull_request || entry.auto_merge;
         target.auto_merge = entry.auto_merge;
         target.timeout = entry.timeout;
@@ -207,6 +215,11 @@ impl File {
 impl Project {
     /// Reads the text of a `konfidence.yaml`. `None`: it has no key `git`, and describes a pushed application.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
+        if super::apps::has_apps(text) {
+            return Some(Err(
+                "a project with `apps` is released by commits: commit the version to the first stage's file".into(),
+            ));
+        }
         let read = || Self::new(document::parse(text).map_err(|it| it.to_string())?).map_err(|it| it.in_text(text));
         document::is_through_git(text).then(read)
     }
@@ -238,17 +251,22 @@ impl Project {
         if file.components.values().all(|component| component == CHART) {
             return Err(Mistake::new("components", "a vector needs an image, or a chart in an OCI registry; add one"));
         }
-        let installation = file.installation.as_deref().unwrap_or("konfidence-system/konfidence").split_once('/');
+        let empty = Self::without_stages(file.project, &file.git, file.installation.as_deref())?;
+        Ok(Self { stages, registry: file.registry, components: file.components, pushers: file.pushers, ..empty })
+    }
+
+    pub(super) fn without_stages(name: String, git: &Repository, installation: Option<&str>) -> Result<Self, Mistake> {
+        let installation = installation.unwrap_or("konfidence-system/konfidence").split_once('/');
         let (namespace, release) =
             installation.ok_or_else(|| Mistake::new("installation", "write it as NAMESPACE/RELEASE"))?;
         Ok(Self {
             installation: (namespace.into(), release.into()),
-            name: file.project,
-            stages,
-            provider: file.git.provider.unwrap_or_default(),
-            registry: file.registry,
-            components: file.components,
-            pushers: file.pushers,
+            name,
+            stages: Vec::new(),
+            provider: git.provider.clone().unwrap_or_default(),
+            registry: String::new(),
+            components: BTreeMap::new(),
+            pushers: Vec::new(),
         })
     }
 

@@ -1,5 +1,8 @@
 //! A team's project that is released through git, as the command line sets it up and examines it.
 
+mod appliers;
+#[doc(hidden)]
+pub mod apps;
 mod config;
 mod hotfixes;
 mod naming;
@@ -9,6 +12,8 @@ mod proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use appliers::Appliers;
 pub use config::Project;
 pub use hotfixes::{ReplacedHotfix, replaced_hotfixes};
 use jiff::Timestamp;
@@ -48,7 +53,7 @@ impl<'a> Checkout<'a> {
 
     /// Returns the versions that git has, or why a field is not usable.
     pub fn versions(&self) -> Result<Versions, String> {
-        Ok(fields::versions(&self.target.fields, &fields::read(&self.target.fields, &self.files)?)?)
+        Ok(fields::versions(&self.target.fields, &fields::read_target(self.target, &self.files)?.0)?)
     }
 }
 
@@ -110,4 +115,10 @@ impl Project {
 /// Returns whether the admin's list lets a project read the pods in `namespace`.
 pub fn may_read_pods(allowed: &[GitAccess], namespace: &str) -> bool {
     allowed.iter().any(|access| access::may_read_pods(access, namespace))
+}
+
+/// Returns what a rollback of the Stage of `holder` leaves undone, or what will undo it.
+#[doc(hidden)]
+pub fn rollback_warning(holder: &DeploymentTarget) -> Option<String> {
+    crate::decide::note_on_return(&Record::of(holder))
 }

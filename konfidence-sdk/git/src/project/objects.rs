@@ -16,7 +16,7 @@ use crate::observe::{Kind, Name};
 
 /// The name of a project's VectorTemplate and of its DeploymentTargets.
 pub const TEMPLATE: &str = "git";
-const RBAC: &str = "rbac.authorization.k8s.io";
+pub(super) const RBAC: &str = "rbac.authorization.k8s.io";
 const PUSHER: &str = "konfidence-pusher";
 
 /// Returns the name of the VectorPromotionConfig that leads to a stage.
@@ -24,10 +24,10 @@ pub fn flow_to(stage: &str) -> String {
     format!("to-{stage}")
 }
 
-fn object(kind: &str, namespace: &str, name: &str, mut body: Value) -> Value {
+pub(super) fn object(kind: &str, namespace: &str, name: &str, mut body: Value) -> Value {
     body["apiVersion"] = match kind {
         "Namespace" | "ServiceAccount" => "v1".into(),
-        "Role" | "RoleBinding" => format!("{RBAC}/v1").into(),
+        "Role" | "RoleBinding" | "ClusterRole" | "ClusterRoleBinding" => format!("{RBAC}/v1").into(),
         _ => "konfidence.cloud/v1alpha1".into(),
     };
     body["kind"] = kind.into();
@@ -42,7 +42,7 @@ fn accounts_in(home: &str, names: &[String]) -> Vec<Value> {
     names.iter().map(|name| json!({"kind": "ServiceAccount", "namespace": home, "name": name})).collect()
 }
 
-fn grant(namespace: &str, name: &str, rules: &Value, subjects: &[Value]) -> [Value; 2] {
+pub(super) fn grant(namespace: &str, name: &str, rules: &Value, subjects: &[Value]) -> [Value; 2] {
     let binding = json!({"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": name}, "subjects": subjects});
     [object("Role", namespace, name, json!({"rules": rules})), object("RoleBinding", namespace, name, binding)]
 }
@@ -135,7 +135,7 @@ impl Project {
     }
 
     /// Returns the ServiceAccounts that the domain may run as, one for each layout of the chart.
-    fn accounts(&self) -> Vec<Value> {
+    pub(super) fn accounts(&self) -> Vec<Value> {
         let (home, release) = &self.installation;
         accounts_in(home, &["controllers", "git-controller"].map(|account| format!("{release}-{account}")))
     }

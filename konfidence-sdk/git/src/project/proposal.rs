@@ -6,7 +6,7 @@ use konfidence_types::git::GitField;
 use serde_json::json;
 
 use super::config::CHART;
-use crate::fields::discover::discover;
+use crate::fields::discover::{discover, plain_name, why_skipped};
 use crate::{Files, Remote, access, fields};
 
 /// What a checkout has for one stage.
@@ -22,9 +22,13 @@ pub struct StageFiles {
 }
 
 /// Returns a text as it stands in a flow map, with quotes only if it needs them.
-fn scalar(text: &str) -> String {
+pub(super) fn scalar(text: &str) -> String {
     let is_plain = text.chars().all(|letter| letter.is_ascii_alphanumeric() || "./_-".contains(letter));
-    if is_plain && text.len() > 2 && text.starts_with(char::is_alphabetic) {
+    if is_plain
+        && text.len() > 2
+        && !["yes", "off", "true", "false", "null"].contains(&text)
+        && text.starts_with(char::is_alphabetic)
+    {
         text.into()
     } else {
         json!(text).to_string()
@@ -41,25 +45,65 @@ fn with_registry(image: &str, own: &str) -> String {
     }
 }
 
-fn usable_fields(stage: &StageFiles, remarks: &mut Vec<String>) -> Vec<GitField> {
+fn discovered(stage: &StageFiles) -> Vec<GitField> {
+    let files = stage.files.iter().filter(|(file, _)| !file.ends_with("Chart.lock"));
+    files.flat_map(|(file, text)| discover(&stage.name, file, text)).collect()
+}
+
+/// Returns what tells a field from one with the same name: the part before its image's last one, or else its folder.
+fn group_of(field: &GitField) -> Option<&str> {
+    field.path.as_ref()?;
+    field.image.as_ref().unwrap_or(&field.file).rsplit('/').nth(1)
+}
+
+/// Returns the names that stand for several components in one stage.
+fn ambiguous_names(stage: &StageFiles) -> Vec<String> {
+    let all = discovered(stage);
+    let differ = |one: &GitField, other: &GitField| {
+        one.component == other.component
+            && one.image.is_some() == other.image.is_some()
+            && fields::is_chart(one) == fields::is_chart(other)
+            && overrides(one) == overrides(other)
+            && group_of(one) != group_of(other)
+    };
+    all.iter().filter(|one| all.iter().any(|other| differ(one, other))).map(|field| field.component.clone()).collect()
+}
+
+/// The images of a kustomization override those in its manifests.
+pub(super) fn overrides(field: &GitField) -> bool {
+    field.path.as_ref().is_some_and(|path| path.starts_with("images["))
+}
+
+/// Returns the line `git`, with the HTTPS form of the remote's URL.
+pub(super) fn git_line(remote: &Remote) -> String {
+    let (host, path) = access::identity(&remote.url);
+    let url = match remote.url.split_once('@') {
+        Some((user, rest)) if user.starts_with("https://") => format!("https://{rest}"),
+        Some(_) => format!("https://{host}/{path}"),
+        None => remote.url.clone(),
+    };
+    format!("git: {{url: {}, branch: {}}}", scalar(&url), scalar(&remote.branch))
+}
+
+fn usable_fields(stage: &StageFiles, ambiguous: &[String], remarks: &mut Vec<String>) -> Vec<GitField> {
     let mut by_component = BTreeMap::<_, Vec<_>>::new();
-    for mut field in stage
-        .files
-        .iter()
-        .filter(|(file, _)| !file.ends_with("Chart.lock"))
-        .flat_map(|(file, text)| discover(&stage.name, file, text))
-    {
-        field.component +=
-            if fields::is_chart(&field) && field.path.as_ref().is_some_and(|path| !path.starts_with("dependencies")) {
-                "-chart"
-            } else {
-                ""
-            };
+    remarks.extend(stage.files.iter().filter_map(|(file, text)| why_skipped(file, text)));
+    for mut field in discovered(stage) {
+        // `bank/api` and `shop/api` are two components.
+        if let Some(group) = group_of(&field).filter(|_| ambiguous.contains(&field.component)) {
+            field.component = plain_name(&format!("{group}-{}", field.component));
+        }
+        field.component += if fields::is_chart(&field)
+            && !fields::is_git_ref(&field)
+            && field.path.as_ref().is_some_and(|path| !path.starts_with("dependencies"))
+        {
+            "-chart"
+        } else {
+            ""
+        };
         by_component.entry(field.component.clone()).or_default().push(field);
     }
     by_component.retain(|name, own| {
-        // The images of a kustomization override those in its manifests.
-        let overrides = |field: &GitField| field.path.as_ref().is_some_and(|path| path.starts_with("images["));
         if own.iter().any(overrides) {
             own.retain(overrides);
         }
@@ -77,7 +121,8 @@ pub fn propose(
     stages: &[StageFiles],
 ) -> Result<(String, Vec<String>), String> {
     let mut remarks = Vec::new();
-    let found: Vec<_> = stages.iter().map(|stage| usable_fields(stage, &mut remarks)).collect();
+    let ambiguous: Vec<_> = stages.iter().flat_map(ambiguous_names).collect();
+    let found: Vec<_> = stages.iter().map(|stage| usable_fields(stage, &ambiguous, &mut remarks)).collect();
     let mut components = BTreeMap::new();
     for field in found.iter().flatten() {
         let name = &field.component;
@@ -85,7 +130,7 @@ pub fn propose(
             stages.iter().zip(&found).find(|(_, own)| own.iter().all(|other| other.component != *name))
         {
             remarks.push(format!("{name} is left out, because {} has no version of its own for it", stage.name));
-        } else if fields::is_chart(field) {
+        } else if fields::is_chart(field) && field.image.is_none() {
             components.insert(name, CHART.to_owned());
         } else {
             remarks.extend(
@@ -112,13 +157,17 @@ pub fn propose(
             .push("name the folder or file in which each stage has its own tags, or write the fields by hand".into());
         return Err(format!("no version stands in the files of all stages; {}", remarks.join("; ")));
     }
-    let (host, path) = access::identity(&remote.url);
-    let url = if remote.url.contains('@') { format!("https://{host}/{path}") } else { remote.url.clone() };
+    if components.values().all(|component| component == CHART) {
+        return Err(
+            "the files have only charts and remote bases, of which no vector can be assembled; promote them without a \
+                    registry, as in `konfidence init 'apps/{app}/{stage}/*.yaml'`"
+                .into(),
+        );
+    }
     let mut lines = vec![
         format!("project: {}", scalar(project)),
         format!("registry: {}", scalar(registry)),
-        format!("git: {{url: {}, branch: {}}}", scalar(&url), scalar(&remote.branch)),
-        "components:   # Add a range such as :^1 to follow new tags. Without one, `konfidence push --image` names them.".into(),
+        git_line(remote), "components:   # Add a range such as :^1 to follow new tags. Without one, `konfidence push --image` names them.".into(),
     ];
     lines.extend(components.iter().map(|(name, image)| format!("  {}: {}", scalar(name), scalar(image))));
     lines.push("stages:".into());

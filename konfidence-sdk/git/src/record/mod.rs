@@ -8,6 +8,7 @@ mod upgrade;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::internal::marks::apps::Adoption;
 use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,11 @@ pub(crate) struct Record {
     pub(crate) edit: Option<Edit>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) held: Option<Held>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) images: crate::evidence::learning::Images,
+    /// Whether a comment marks a field for another updater.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_updater: bool,
 }
 
 impl Record {
@@ -73,6 +79,18 @@ pub(crate) struct Release {
     pub(crate) fetched_by: BTreeSet<String>,
     /// The components that were seen at their version, each with the workloads that had it.
     pub(crate) seen_in: BTreeMap<String, BTreeSet<String>>,
+    /// The same for each cluster, if the stage has several.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) seen_by_cluster: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
+    /// Whether it is an app's adoption of another writer's commit.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_adopted: bool,
+    /// Whether a person has added something to its pull request.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_amended: bool,
+    /// What its commit and its Stage say besides.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) note: Option<String>,
     pub(crate) timers: Timers,
 }
 
@@ -160,6 +178,9 @@ pub(crate) struct Edit {
     pub(crate) values: Values,
     /// The Stage's last `resume` when they were first seen. Only a later one overwrites them.
     pub(crate) resumed: Option<String>,
+    /// What an app adopts for them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) adoption: Option<Adoption>,
 }
 
 /// A version that a person has committed, and that the Stage has adopted (V22).

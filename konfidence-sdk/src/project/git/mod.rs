@@ -1,11 +1,13 @@
 //! What a [`Project`] that is released through git has of its own: a push names versions, and the set-up holds its flows.
 
+mod apps;
 mod push;
 mod setup;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use konfidence_sdk_core::internal::stages::is_of_app;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_TYPE;
 use konfidence_types::{Stage, VectorTemplate, condition};
@@ -41,8 +43,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Push`] if the Stage is not released through git.
     pub async fn detach_from_git(&self, stage: &Key<Stage>) -> Result<(), ProjectError> {
         let entry = self.entry(false);
+        let own = entry.store.get_live(&Key::<DeploymentTarget>::new(stage.namespace(), stage.name())).await?;
+        if let Some(target) = own.filter(|own| is_of_app(own)) {
+            return Ok(entry.remove_app(stage, &target).await?);
+        }
         let targets = entry.store.list_live(&Query::<DeploymentTarget>::within(stage.namespace())).await?.items;
-        let target = targets.iter().find(|target| target.spec.type_ == GIT_TYPE);
+        let target = targets.iter().find(|target| target.spec.type_ == GIT_TYPE && !is_of_app(target));
         let target =
             target.ok_or_else(|| PushesError::NotFound(format!("Stage {stage} is not released through git")))?;
         // The target goes first, so that nothing is committed afterwards. Its status changes all the time.
@@ -84,6 +90,6 @@ fn assembled(template: &VectorTemplate) -> Option<&str> {
 
 fn not_assembled(template: &VectorTemplate) -> String {
     let ready = template.status.as_ref().and_then(|status| condition(&status.conditions, "Ready"));
-    let why = ready.map_or("check that the controllers run the domain git", |ready| &ready.message);
+    let why = ready.map_or("check that Konfidence was installed with --git and --registry", |ready| &ready.message);
     format!("no vector with these versions was assembled: {why}")
 }

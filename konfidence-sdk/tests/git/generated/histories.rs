@@ -258,19 +258,13 @@ impl History {
 /// V8, V13, V14, V15, V17, V20, V21, V22
 #[test]
 fn no_bad_release_passes_and_no_good_one_sticks() {
-    let seeds = std::env::var("KONFIDENCE_SEEDS").unwrap_or("0..15".into());
-    let [first, end] = [0, 1].map(|part| seeds.split("..").nth(part).unwrap().parse::<u16>().unwrap());
-    let failed = (first..end).filter(|seed| {
-        let play = || {
-            let mut history = History::new((seed % 120) as u8, u8::try_from(seed / 120).unwrap());
-            for number in 0..14 {
-                history.act(number);
-                let seconds = history.pick(&[0, 10, 20, 40, 80, 160, 240]);
-                history.wait(seconds);
-            }
-            history.finish();
-        };
-        std::panic::catch_unwind(play).inspect_err(|_| eprintln!("that was seed {seed}\n")).is_err()
+    super::for_each_seed("0..15", |seed| {
+        let mut history = History::new((seed % 120) as u8, u8::try_from(seed / 120).unwrap());
+        for number in 0..14 {
+            history.act(number);
+            let seconds = history.pick(&[0, 10, 20, 40, 80, 160, 240]);
+            history.wait(seconds);
+        }
+        history.finish();
     });
-    assert_eq!(failed.collect::<Vec<_>>(), [0; 0]);
 }

@@ -3,6 +3,7 @@
 //! `KONFIDENCE_SEEDS=0..500` chooses the seeds.
 
 mod appliers;
+mod apps;
 mod histories;
 mod stories;
 mod workloads;
@@ -21,6 +22,15 @@ use crate::host::FILE;
 use crate::world::World;
 
 const COMPONENTS: [&str; 5] = ["cart", "migrate", "report", "web", "worker"];
+
+fn for_each_seed(default: &str, play: fn(u16)) {
+    let seeds = std::env::var("KONFIDENCE_SEEDS").unwrap_or(default.into());
+    let [first, end] = [0, 1].map(|part| seeds.split("..").nth(part).unwrap().parse::<u16>().unwrap());
+    let failed = (first..end).filter(|seed| {
+        std::panic::catch_unwind(|| play(*seed)).inspect_err(|_| eprintln!("that was seed {seed}\n")).is_err()
+    });
+    assert_eq!(failed.collect::<Vec<_>>(), [0; 0]);
+}
 
 fn tags_in(file: &str) -> Tags {
     let parsed: Value = serde_saphyr::from_str(file).unwrap();

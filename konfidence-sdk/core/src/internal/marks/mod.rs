@@ -21,6 +21,7 @@
 //! | `accepted` | Stage | approvers; promotion removes it | application, policy, promotion |
 //! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
 //! | `unproven`, `recalled` | Stage | policy | promotion |
+//! | those of [`apps`] | Stage, promotion | git, promotion | git, promotion, policy |
 //! | [`journal`] | Stage | policy, promotion, cluster | history, notification |
 //! | `activated` | Stage in another cluster | cluster, promotion | promotion, policy, application |
 //! | `taken-back` | Stage in another cluster | cluster | promotion, policy |
@@ -30,6 +31,7 @@
 //! their content.
 #![cfg_attr(not(feature = "policy"), allow(dead_code))]
 
+pub mod apps;
 pub mod incidents;
 pub mod journal;
 pub mod remote;
@@ -379,6 +381,7 @@ pub fn has_gone_back(stage: &Stage, vector: &str) -> bool {
     let (later, earlier) = history.split_at(history.iter().position(|it| *it == vector).unwrap_or(0));
     is_rolled_back(stage, vector)
         || remote::is_taken_back(stage, vector)
+        || apps::InGit::of(stage).has_withdrawn(vector)
         || Abort::of(stage, vector).is_some()
         || later.last().is_some_and(|next| earlier.contains(next))
 }

@@ -9,6 +9,7 @@ use super::Rules;
 use super::rollout::Draft;
 use crate::condition::foreign;
 use crate::event::Severity;
+use crate::internal::marks::apps::InGit;
 use crate::internal::marks::journal::Decision;
 use crate::internal::marks::{
     Marked, RECALLED, Recall, UNPROVEN, generation, is_rolled_back, is_unproven, vector_history,
@@ -114,7 +115,9 @@ impl Rules<'_> {
 
     fn recall(&self, draft: &mut Draft, reason: &str) {
         let (stage, vector, reason) = (&*self.view.stage, self.view.vector(), foreign(reason));
-        let to = vector_history(stage).into_iter().find(|it| it != vector && !is_rolled_back(stage, it));
+        let in_git = InGit::of(stage);
+        let is_good = |it: &String| it != vector && !is_rolled_back(stage, it) && !in_git.has_withdrawn(it);
+        let to = vector_history(stage).into_iter().find(is_good).filter(|to| !in_git.is_behind_adoption(to));
         let note = format!("{vector}: {reason}");
         draft.events.push(STYLE.event(ObjectRef::of(stage), Severity::Warning, "WatchFailed", note));
         draft.journal.note(Decision::Recalled(reason.clone()), self.now);

@@ -6,6 +6,7 @@ use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition, 
 use kube::ResourceExt;
 
 use super::{GateState, Gates};
+use crate::internal::marks::apps::{ADOPTED, IN_GIT};
 use crate::internal::marks::has_gone_back;
 use crate::internal::marks::incidents::is_rollback_stuck;
 use crate::internal::marks::{
@@ -56,7 +57,8 @@ impl Gates<'_> {
     /// Returns why the vector that is being rolled out is no longer wanted (G56).
     pub(in crate::policy) fn withdrawal(&self) -> Option<String> {
         let (view, pending) = (self.view, self.view.pending());
-        let cleared = view.cleared().filter(|_| !pending.is_empty())?;
+        // What an app has committed stays, and the domain `git` withdraws what it has not (V32).
+        let cleared = view.cleared().filter(|_| !pending.is_empty() && !view.stage.has(&IN_GIT))?;
         let writer = view.promotions.iter().find(|it| it.metadata.uid.as_ref() == Some(&cleared.promotion))?;
         let overrides = writer.value(&CLEARANCE).unwrap_or_default().overrides;
         if self.has_source_gone_back(writer) && !overrides.iter().flat_map(|it| &it.gates).any(|gate| gate == "source")
@@ -102,7 +104,15 @@ impl Gates<'_> {
         let is_unmerged = commit.is_some_and(|it| {
             it.reason == WaitingForMerge.as_str() && it.observed_generation == view.stage.metadata.generation
         });
-        if is_running && !is_stuck && !is_unmerged && !view.has_failed() && !self.is_rollback(promotion) {
+        // Nothing aborts an adopted vector that never gets ready, so it must not keep its correction out (V31).
+        let is_unready_adoption = view.stage.has(&ADOPTED) && view.is_changing() && view.candidate().is_none();
+        if is_running
+            && !is_stuck
+            && !is_unready_adoption
+            && !is_unmerged
+            && !view.has_failed()
+            && !self.is_rollback(promotion)
+        {
             let state = GateState::built_in(
                 "rollout",
                 "RolloutRunning",

@@ -19,6 +19,7 @@ use serde::Serialize;
 
 pub(super) use self::approvals::counts;
 use super::snapshot::{OUTDATED, Policy, StageView};
+use crate::internal::marks::apps::{ADOPTED, Adoption, InGit};
 use crate::internal::marks::{Marked, Recall};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
@@ -186,14 +187,31 @@ impl<'a> Gates<'a> {
         if Recall::of(&self.view.stage).is_some_and(|recall| recall.is_answered_by(promotion)) {
             return Vec::new();
         }
+        if let Some(adoption) = promotion.value(&ADOPTED)
+            && InGit::of(&*self.view.stage).request.as_ref() == Some(&adoption)
+        {
+            return self.of_adoption(promotion, &adoption);
+        }
         let gates = self.common.iter().cloned().chain(self.of_vector(Some(promotion))).chain(self.built_in(promotion));
         self.with_overrides(&promotion.uid().unwrap_or_default(), gates)
+    }
+
+    /// Returns the closed gates as overridden by the author of a commit, so that the history has them (V30).
+    fn of_adoption(&self, promotion: &VectorPromotion, adoption: &Adoption) -> Vec<GateState> {
+        let by = format!("git:{}", if adoption.author.is_empty() { "unknown" } else { &adoption.author });
+        let overridden = Overridden { by, reason: adoption.to_string(), until: Timestamp::MAX };
+        // The first vector was there before the gates.
+        let gates = self.common.iter().cloned().chain(self.of_vector(Some(promotion)));
+        let closed = gates.filter(|gate| !gate.is_open && !self.view.vector().is_empty());
+        closed.map(|gate| GateState { overridden: Some(overridden.clone()), ..gate }).collect()
     }
 
     /// Returns the gates before the first traffic of the vector that the Stage asks for (G24).
     pub(super) fn of_traffic(&self) -> Vec<GateState> {
         let gates = if self.is_returning() { &[][..] } else { &self.common };
-        self.with_overrides(&self.view.written_attempt(), gates.iter().cloned())
+        // An adoption has its users already. A policy that is missing or invalid still holds it, because its checks cannot run.
+        let gates = gates.iter().filter(|gate| gate.kind == GateKind::BuiltIn || !self.view.stage.has(&ADOPTED));
+        self.with_overrides(&self.view.written_attempt(), gates.cloned())
     }
 
     /// Returns the steps and the watch as a gate, if an override skips them.

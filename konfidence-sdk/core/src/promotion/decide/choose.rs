@@ -13,6 +13,7 @@ use konfidence_types::{EventReason, Stage, SucceededReason};
 use serde_json::json;
 
 use super::Deciding;
+use super::apps::amended_request;
 use super::execute::stage_reference;
 use super::queue::Successor;
 use super::stage_failure::WritePhase;
@@ -67,7 +68,9 @@ impl Deciding<'_> {
         let snapshot = self.snapshot;
         match snapshot.target_stage(&next.stored.spec.target) {
             Err(missing) => self.block(index, &missing),
-            Ok(stage) if self.is_cleared_to_start(next, stage) => self.start(index, stage),
+            Ok(stage) if self.is_cleared_to_start(next, stage) && amended_request(next, stage).is_none() => {
+                self.start(index, stage)
+            }
             Ok(_) => {}
         }
         true

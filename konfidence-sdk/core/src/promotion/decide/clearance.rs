@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use super::Deciding;
 use super::member::Member;
 use crate::clock::after;
+use crate::internal::marks::apps::ADOPTED;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
 use crate::internal::marks::remote::ACTIVATED;
 use crate::internal::marks::{
@@ -119,7 +120,12 @@ pub(super) fn changed_marks(
     if journal.entries() != stage.value(&JOURNAL).as_ref() {
         changed.extend(journal.entries().map(|entries| (JOURNAL.name(), serde_json::to_string(entries).ok())));
     }
+    if promotion.has(&ADOPTED) || stage.has(&ADOPTED) {
+        changed.push((ADOPTED.name(), promotion.annotations().get(ADOPTED.name()).cloned()));
+    }
     if *vector == stage.spec.vector {
+        // A person may commit the very vector that the Stage has aborted (V30).
+        changed.extend(promotion.has(&ADOPTED).then_some((ABORTED.name(), None)));
         return changed;
     }
     // The domain `cluster` may not have seen the last commit yet, and after this write could not tell it from a claim (L26).

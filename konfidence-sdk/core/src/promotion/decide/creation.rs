@@ -39,6 +39,10 @@ pub(crate) enum Creation {
     Pinned { promotion: String },
     /// This promotion takes the target back from a vector that has failed its watch (G54).
     Recalling { promotion: String },
+    /// The target has yet to adopt what git has (V30).
+    Adopting,
+    /// The source asks for a vector that its files in git do not have (V32).
+    NotCommitted,
     /// A user rejected the promotion of this vector (P18).
     Rejected { promotion: String },
     /// A manual promotion overrules this vector (P52).

@@ -59,6 +59,9 @@ impl Deciding<'_> {
             Ok(target) => target,
             Err(missing) => return Ok(Creation::Unresolved(missing)),
         };
+        if let Some(verdict) = self.adopt(config, target)? {
+            return Ok(verdict);
+        }
         if let Some(verdict) = self.recall(config, target)? {
             return Ok(verdict);
         }
@@ -66,7 +69,7 @@ impl Deciding<'_> {
             Ok(source) => source,
             Err(missing) => return Ok(Creation::Unresolved(missing)),
         };
-        if requires_approval(config) {
+        if requires_approval(config) && !self.snapshot.is_of_app() {
             // Each vector that the source held is a candidate, in the order of the changes (P8).
             let snapshot = self.snapshot;
             for observed in &snapshot.inbox {
@@ -106,6 +109,9 @@ impl Deciding<'_> {
         if source.vector == target.spec.vector {
             return Ok(Creation::NoDrift);
         }
+        if self.snapshot.is_of_app() && self.snapshot.source_in_git().present() != Some(&source.vector) {
+            return Ok(Creation::NotCommitted);
+        }
         let wanted = &config.spec.target;
         if let Some(newest) = self.newest_viewed_live()
             && newest.vector() == source.vector
@@ -134,7 +140,7 @@ impl Deciding<'_> {
             annotations.insert(annotation::FAILURES.to_owned(), failures.to_string());
         }
         let mut corrections = 0;
-        if !requires_approval(config) && self.was_replaced(target, source, last) {
+        if !requires_approval(config) && !self.snapshot.is_of_app() && self.was_replaced(target, source, last) {
             corrections = match self.next_correction(last) {
                 Ok(corrections) => corrections,
                 Err((corrections, until)) => return Ok(Creation::Contested { corrections, until }),
@@ -154,6 +160,7 @@ impl Deciding<'_> {
         };
         let mut promotion = Box::new(promotion(config, new));
         self.snapshot.stamp(&mut promotion, None);
+        self.snapshot.make_offer(&mut promotion, target);
         if let Some(stamp) = self.proof_of_soak(&promotion)? {
             promotion.annotations_mut().insert(annotation::SOURCE_ACTIVE.to_owned(), stamp);
         }

@@ -8,6 +8,7 @@
 //!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
 //!   source_gate  R70       supersede what the source will not serve; store that a soak has ended
 //!   clearance G4           stamp the promotions that need the clearance of a policy
+//!   apps      V30-V34      adopt what git has; supersede offers that git has outdated
 //!   recall    G54          take a Stage back whose vector has failed its watch
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
@@ -20,6 +21,7 @@
 //! Each family reads the members as the steps before it leave them, and a step that fails ends the plan, so every
 //! prefix is a legal state.
 
+pub(super) mod apps;
 mod checks;
 mod choose;
 mod cleanup;
@@ -137,6 +139,7 @@ impl<'a> Deciding<'a> {
         deciding.supersede_obsolete();
         deciding.supersede_restored();
         deciding.supersede_unserved();
+        deciding.supersede_outdated();
         deciding.limit_waiting();
         deciding.await_approval();
         deciding.open_source_gates()?;

@@ -157,7 +157,8 @@ impl Deciding<'_> {
         let is_successor = |member: &Member| is_waiting(member) && controller_uid(&member.stored).is_some();
         let Some(newest) = self.members.iter().rposition(is_successor) else { return };
         let lower = (0..newest).rev().filter(|index| self.members.get(*index).is_some_and(is_waiting));
-        let surplus: Vec<_> = lower.skip(MAX_WAITING - 1).collect();
+        let limit = if self.snapshot.is_of_app() { super::apps::MAX_ON_OFFER } else { MAX_WAITING };
+        let surplus: Vec<_> = lower.skip(limit - 1).collect();
         let Some(successor) = self.members.get(newest).map(Successor::of) else { return };
         for index in surplus.into_iter().rev() {
             self.supersede(index, &successor);

@@ -79,6 +79,8 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         Creation::Unresolved(missing) => {
             drift(Waiting, "Unresolved", format!("{missing}; promotion continues when that changes"))
         }
+        Creation::Adopting => drift(Waiting, "Adopting", "the target first adopts the versions that git has"),
+        Creation::NotCommitted => drift(Waiting, "NotCommitted", "git does not have the source's vector"),
         Creation::SourceEmpty => drift(Waiting, "SourceEmpty", "the source has no vector yet"),
         Creation::NoDrift => drift(Done, "NoDrift", "none; the target has the source's vector"),
         Creation::Pinned { promotion } => drift(Waiting, "Pinned", format!("{promotion} carries the source's vector"))

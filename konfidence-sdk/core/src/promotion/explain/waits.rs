@@ -3,10 +3,12 @@
 use std::fmt::Display;
 
 use super::{Explainer, REMEDY, phrases};
-use crate::internal::marks::{has_application, has_withdrawn};
+use crate::internal::marks::apps::OFFER;
+use crate::internal::marks::{Marked, has_application, has_withdrawn};
 use crate::kernel::FactState::{self, Blocked, Note, Waiting};
 use crate::kernel::gate::Verdict;
 use crate::kernel::{Fact, Remedy, Seen};
+use crate::promotion::decide::apps::amended_request;
 use crate::promotion::decide::{member::Member, off_target_message};
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::missing::Missing;
@@ -53,6 +55,10 @@ impl Explainer<'_> {
         }
         waits.extend(self.source_wait(index));
         let stage = self.facts.snapshot.target_stage(&member.stored.spec.target);
+        if let Some(link) = stage.as_ref().ok().and_then(|stage| amended_request(member, stage)) {
+            let text = format!("waits until {link}, to which a person has added changes, is merged or closed");
+            waits.push(wait(Blocked, "PullRequest", text));
+        }
         if stage.is_ok_and(|stage| !self.decided.is_cleared_to_start(member, stage)) {
             waits.push(wait(Waiting, "Policy", "waits for the gates of its Stage"));
         }
@@ -85,7 +91,11 @@ impl Explainer<'_> {
             let text = format!("was rolled back in {}, and still waits for approval", spec.source.name);
             return wait(Blocked, "Approval", text).remedied([Remedy::Reject { namespace, promotion }]);
         }
-        wait(Blocked, "Approval", "waits for approval").remedied([Remedy::Approve { namespace, promotion }])
+        let text = match member.stored.value(&OFFER).filter(|offer| !offer.doubts.is_empty()) {
+            Some(offer) => format!("waits for approval, because {}", offer.doubts.join("; ")),
+            None => "waits for approval".into(),
+        };
+        wait(Blocked, "Approval", text).remedied([Remedy::Approve { namespace, promotion }])
     }
 
     /// Returns what the source gate of a pending member waits for; mirrors `decide/source_gate.rs`.

@@ -11,6 +11,7 @@ use konfidence_types::{Stage, TargetRef, VectorPromotion, condition};
 use super::version::split_vector;
 use crate::condition::foreign;
 use crate::internal::list;
+use crate::internal::marks::apps::InGit;
 use crate::internal::marks::{Abort, Marked, has_application, is_rolled_back};
 use crate::internal::vector_version::is_called;
 use crate::promotion::Phase;
@@ -70,7 +71,13 @@ impl<'a> Past<'a> {
 
     /// Returns the newest earlier vector that was not itself rolled back.
     pub(super) fn last_good(&self) -> Result<&'a str, String> {
-        let mut good = self.earlier().into_iter().filter(|vector| !is_rolled_back(self.stage, vector));
+        // While the pull request of an app's next vector is open, the vector to leave is the one that git has (V35).
+        let in_git = InGit::of(self.stage);
+        let left = in_git.present().filter(|_| Abort::of(self.stage, &self.stage.spec.vector).is_none());
+        let is_good = |vector: &&str| {
+            !is_rolled_back(self.stage, vector) && !in_git.has_withdrawn(vector) && left != Some(vector)
+        };
+        let mut good = self.earlier().into_iter().filter(is_good);
         let Some(vector) = good.next() else {
             return Err(
                 "it remembers no earlier vector that was not rolled back; name one with `konfidence promote`".into()
@@ -109,6 +116,7 @@ impl<'a> Past<'a> {
     fn has_returned_to(&self, vector: &str) -> bool {
         let Some(status) = &self.stage.status else { return false };
         has_application(self.stage)
+            && InGit::of(self.stage).present().is_none_or(|present| present == vector)
             && Abort::of(self.stage, &self.stage.spec.vector).is_some()
             && status.active.as_ref().is_some_and(|active| active.vector == vector)
             && condition(&status.conditions, RETURNED).is_none_or(|returned| returned.status == "True")

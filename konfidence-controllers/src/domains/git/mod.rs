@@ -1,6 +1,9 @@
 //! The domain `git`.
 
+pub(super) mod clusters;
+
 use std::sync::Arc;
+use std::time::Duration;
 
 use konfidence_kube::process::Controller;
 use konfidence_registry::GitProgram;
@@ -23,6 +26,10 @@ struct Flags {
     /// Git: also accept repositories without TLS and on this machine, as `konfidence dev --with-registry` does
     #[arg(long, env = "KONFIDENCE_GIT_PLAIN")]
     git_plain: bool,
+
+    /// Git: seconds between two reads of a repository with apps [default: 20]
+    #[arg(long, env = "KONFIDENCE_GIT_INTERVAL", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
+    git_interval: Option<u64>,
 }
 
 impl Assemble for Flags {
@@ -33,8 +40,13 @@ impl Assemble for Flags {
         }
         let git = Arc::new(GitProgram::default().allowing_plain(self.git_plain || context.embedded_registry.is_some()));
         let releases = vectors(context).into_iter().fold(GitReleases::new(git, settings), GitReleases::with_vectors);
+        let clusters = Arc::new(clusters::WatchedClusters::default());
+        let releases =
+            self.git_interval.map(Duration::from_secs).into_iter().fold(releases, GitReleases::with_interval);
+        let releases = releases.with_clusters(clusters.clone());
         parts.run(Controller::new(releases.clone()).through(move |store| {
             releases.connect(store.clone());
+            clusters.connect(store.client().clone());
             Arc::new(store)
         }));
         // The permission to list workloads and pods is granted for single namespaces, by `konfidence setup`.

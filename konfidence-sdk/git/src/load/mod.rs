@@ -1,33 +1,43 @@
 //! All that a decision on one Stage reads.
 
+pub(crate) mod apps;
+
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
 use konfidence_sdk_core::internal::marks::{
     AUTOMATIC, Abort, CLEARANCE, Marked, REQUESTED_BY, ROLLBACK, wanted_generation,
 };
 use konfidence_sdk_core::internal::retried::JobAttempt;
-use konfidence_sdk_core::internal::stages::{git_target, recorded_namespace};
+use konfidence_sdk_core::internal::stages::{git_target, targets_of};
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::promotion::approval_comment;
-use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
+use konfidence_sdk_core::store::{Index, Key, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::git::{GIT_ACCESS, GitAccess, GitTarget, RECORD_TAGS};
-use konfidence_types::{Landscape, SourceKind, VectorPromotion, VectorTemplate, annotation, label};
+use konfidence_types::git::{GitTarget, RECORD_TAGS};
+use konfidence_types::{SourceKind, VectorPromotion, VectorTemplate, annotation};
 use kube::ResourceExt;
 
 use crate::exchange::{Answer, Exchange};
 use crate::fault::Fault;
+use crate::grants::Grants;
 use crate::observe::read::Observer;
 use crate::observe::{Name, Observed};
 use crate::record::Record;
 use crate::versions::{Contents, ReadVector};
-use crate::{ClusterStore, GitStore, Memory, Remote, Settings, access};
+use crate::{GitReleases, GitStore, Memory, Remote, access, evidence};
 
 pub(crate) type Read<'a> = Reader<'a, dyn GitStore>;
-type Cluster<'a> = Option<&'a (dyn ClusterStore + 'static)>;
+
+pub(crate) const DEPLOYMENTS_BY_STAGE: Index<VectorDeployment> =
+    Index::<VectorDeployment>::new("stage", |it| stage_of(it["metadata"]["name"].as_str()))
+        .typed(|it| stage_of(it.metadata.name.as_deref()));
+
+pub(crate) fn stage_of(id: Option<&str>) -> Vec<String> {
+    Vec::from_iter(id.and_then(split_vector_id).map(|(stage, _)| stage.into()))
+}
 
 /// What was read. It is empty for a Stage that is not released through git.
 pub struct Snapshot(pub(crate) Option<Box<View>>);
@@ -60,6 +70,7 @@ pub(crate) struct View {
     pub(crate) remote: Result<Remote, Fault>,
     pub(crate) siblings: Vec<Sibling>,
     pub(crate) observed: Vec<Observed>,
+    pub(crate) app: Option<apps::App>,
     /// The promotion that has written the wanted vector.
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     /// The source of that promotion, if that is a template which records tags.
@@ -71,6 +82,25 @@ pub(crate) struct View {
 }
 
 impl View {
+    fn promoted_by(&self) -> Option<&str> {
+        self.stage.annotations().get(annotation::PROMOTED_BY)?.rsplit('/').next()
+    }
+
+    /// Returns how a command names the Stage.
+    pub(crate) fn name(&self) -> String {
+        self.app.as_ref().map_or(self.stage.name_any(), |app| format!("{}/{}", app.landscape, self.stage.name_any()))
+    }
+
+    /// Returns whether the wanted vector is another writer's, which is never committed (V30).
+    pub(crate) fn is_adoption(&self) -> bool {
+        self.app.is_some() && self.stage.has(&ADOPTED)
+    }
+
+    /// Returns why a cluster cannot be read.
+    pub(crate) fn loss(&self) -> Option<&String> {
+        self.app.as_ref()?.lost.first()
+    }
+
     pub(crate) fn is_active(&self, id: &str) -> bool {
         self.active.as_ref().is_some_and(|active| active.id == id)
     }
@@ -124,75 +154,75 @@ impl View {
 }
 
 pub(crate) async fn load(
+    domain: &GitReleases,
     read: &Read<'_>,
-    cluster: Cluster<'_>,
-    settings: &Settings,
     key: &Key<DeliveredStage>,
     memory: &Memory,
 ) -> Result<Option<Box<View>>, StoreError> {
-    let targets = read.list(&Query::within(key.namespace())).await?;
+    let Some(stage) = read.get(key).await?.present().cloned() else { return Ok(None) };
+    let targets = targets_of(read, &*stage).await?;
     let Some(listed) = git_target(&targets) else { return Ok(None) };
     let Some(holder) = read.get(&Key::of(listed)).await?.present().cloned() else { return Ok(None) };
-    let Some(stage) = read.get(key).await?.present().filter(|stage| !stage.spec.vector.is_empty()).cloned() else {
+    let mut target = holder.spec.git.clone().unwrap_or_default();
+    if stage.spec.vector.is_empty() && target.app.is_none() {
         return Ok(None);
-    };
+    }
+    let record = Record::of(&holder);
+    evidence::learning::complete(&mut target, &record.images);
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
     let generation =
         wanted_generation(&*stage, &stage.spec.vector, active.map(|active| (&*active.vector, active.stage_generation)));
-    let namespace = read.live().get(&Key::<Namespace>::cluster(key.namespace())).await?;
-    let labels = namespace.found().map(|own| own.labels().clone()).unwrap_or_default();
-    let parent = labels.get(label::PARENT).map_or(key.namespace(), String::as_str);
-    let target = holder.spec.git.clone().unwrap_or_default();
-
-    let mut siblings = landscapes(read, cluster, parent).await?;
-    let has_landscape = siblings.iter().any(|sibling| sibling.namespace == key.namespace());
-    siblings.retain(|sibling| sibling.namespace != key.namespace());
-    // Any user who may create a namespace can give it the label, so only the project's own Landscape counts (V10).
-    let access = if cluster.is_some() && parent != key.namespace() && !has_landscape {
-        Err(Fault::Access(format!(
-            "no Landscape of the project {parent} has this namespace; create one, or run `konfidence setup`"
-        )))
-    } else if read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1 {
+    let is_about_to_push = record.pending.as_ref().is_some_and(|pending| pending.number.is_none());
+    let grants = if target.app.is_some() && !is_about_to_push {
+        domain.grants.get(domain, read, key.namespace(), &target).await?
+    } else {
+        Arc::new(Grants::read(domain, read, key.namespace()).await?)
+    };
+    let access = if target.app.is_none()
+        && read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1
+    {
         Err(Fault::Target(
             "the landscape has several Stages, which would share its fields; give each a Landscape of its own".into(),
         ))
     } else {
-        admitted(read, &target, parent).await?
+        grants.admit(&target)
     };
-    let (remote, observed) = match access {
-        Ok(access) => {
-            let is_granted = |namespace: &str| access::may_read_pods(&access, namespace);
-            let observed = observe(Observer::new(read, cluster, &is_granted), &target, &siblings).await?;
-            (remote(read, settings, &target, &access).await?, observed)
-        }
-        Err(why) => (Err(why), Vec::new()),
-    };
+    let opened = access.clone().and_then(|access| grants.open(access));
     let mut view = View {
         wanted: Placed { id: vector_id(key.name(), &stage.spec.vector, generation), vector: stage.spec.vector.clone() },
         active: active.map(|active| Placed { id: active.vector_deployment.clone(), vector: active.vector.clone() }),
         deployments: deployments(read, key).await?,
-        project: labels.get(label::PROJECT).map_or(parent, String::as_str).into(),
-        record: Record::of(&holder),
+        project: grants.project.clone(),
         promotion: None,
         template: None,
         source_vector: None,
         exchange: memory.exchange.as_ref().map(|(exchange, job)| (exchange.clone(), job.attempt())),
         reading: memory.reading.as_ref().map(|(reading, job)| (reading.clone(), job.attempt())),
-        remote,
-        siblings,
-        observed,
+        remote: opened.clone().map(|(remote, _)| remote),
+        siblings: siblings(read, &grants, target.app.as_ref().map(|_| key.name())).await?,
+        observed: Vec::new(),
+        app: None,
+        record,
         stage,
         holder,
         target,
     };
-    add_promotion(read, &mut view, parent).await?;
+    let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(Box::new(view))) };
+    let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
+    if view.target.app.is_some() {
+        apps::complete(domain, read, &mut view, &grants, kubeconfigs, &is_granted).await?;
+        view.promotion = apps::promotion(read, &view, &grants.parent, memory).await?;
+    } else {
+        let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
+        view.observed = observe(observer, &view.target, &view.siblings).await?;
+        add_promotion(read, &mut view, &grants.parent).await?;
+    }
     Ok(Some(Box::new(view)))
 }
 
 /// Adds the promotion of the wanted vector, and its source.
 async fn add_promotion(read: &Read<'_>, view: &mut View, project: &str) -> Result<(), StoreError> {
-    let Some(name) = view.stage.annotations().get(annotation::PROMOTED_BY).and_then(|name| name.rsplit('/').next())
-    else {
+    let Some(name) = view.promoted_by() else {
         return Ok(());
     };
     let promotion = read.live().get(&Key::<Strict<VectorPromotion>>::new(project, name)).await?;
@@ -211,55 +241,30 @@ async fn add_promotion(read: &Read<'_>, view: &mut View, project: &str) -> Resul
     Ok(())
 }
 
-async fn landscapes(read: &Read<'_>, cluster: Cluster<'_>, project: &str) -> Result<Vec<Sibling>, StoreError> {
-    let Some(cluster) = cluster else { return Ok(Vec::new()) };
+/// Returns the other Landscapes, each with its target, or with that of the same `app`.
+async fn siblings(read: &Read<'_>, grants: &Grants, app: Option<&str>) -> Result<Vec<Sibling>, StoreError> {
     let mut all = Vec::new();
-    for landscape in Reader::cached(cluster).list(&Query::<Landscape>::within(project)).await?.items {
-        let Some(namespace) = recorded_namespace(&landscape) else { continue };
-        let targets = read.list(&Query::within(namespace)).await?;
-        let target = git_target(&targets).and_then(|holder| holder.spec.git.clone());
-        all.push(Sibling { name: landscape.name_any(), namespace: namespace.into(), target });
+    for (name, namespace) in &grants.others {
+        let target = match app {
+            Some(app) => read
+                .get(&Key::<DeploymentTarget>::new(namespace, app))
+                .await?
+                .present()
+                .and_then(|holder| holder.spec.git.clone()),
+            None => git_target(&read.list(&Query::within(namespace)).await?).and_then(|holder| holder.spec.git.clone()),
+        };
+        all.push(Sibling { name: name.clone(), namespace: namespace.clone(), target });
     }
     Ok(all)
 }
 
 async fn deployments(read: &Read<'_>, stage: &Key<DeliveredStage>) -> Result<Vec<Arc<VectorDeployment>>, StoreError> {
     let mut own = Vec::new();
-    for listed in read.list(&Query::<VectorDeployment>::within(stage.namespace())).await?.items {
-        if split_vector_id(&listed.name_any()).is_some_and(|(name, _)| name == stage.name()) {
-            // After a conflict, this read is live.
-            own.extend(read.get(&Key::of(&*listed)).await?.present().cloned());
-        }
+    for listed in read.list(&Query::within(stage.namespace()).by(DEPLOYMENTS_BY_STAGE, stage.name())).await?.items {
+        // After a conflict, this read is live.
+        own.extend(read.get(&Key::of(&*listed)).await?.present().cloned());
     }
     Ok(own)
-}
-
-/// Returns the entry of the admin's list that allows `target`, or why there is none.
-async fn admitted(read: &Read<'_>, target: &GitTarget, project: &str) -> Result<Result<GitAccess, Fault>, StoreError> {
-    let namespace = read.live().get(&Key::<Namespace>::cluster(project)).await?;
-    let allowed =
-        namespace.found().and_then(|namespace| GIT_ACCESS.read(&namespace.metadata)).unwrap_or(Ok(Vec::new()));
-    let allowed = access::validate(target).and(allowed.map_err(|why| Fault::Access(why.to_string())));
-    Ok(allowed.and_then(|allowed| access::admit(target, &allowed, project).cloned()))
-}
-
-async fn remote(
-    read: &Read<'_>,
-    settings: &Settings,
-    target: &GitTarget,
-    access: &GitAccess,
-) -> Result<Result<Remote, Fault>, StoreError> {
-    let remote = Remote::new(&target.url, &target.branch);
-    let Some(secret) = &access.secret else { return Ok(Ok(remote)) };
-    let key = Key::<Secret>::new(&settings.namespace, secret);
-    Ok(match read.live().get(&key).await?.found() {
-        Some(secret) => access::credentials(secret, &target.url)
-            .map(|credentials| Remote { credentials, ..remote })
-            .map_err(Fault::Access),
-        None => Err(Fault::Access(format!(
-            "the Secret {key} does not exist; run `konfidence setup` with KONFIDENCE_GIT_TOKEN"
-        ))),
-    })
 }
 
 pub(crate) async fn observe(

@@ -1,0 +1,146 @@
+//! `konfidence try`: the apps of a checkout on the embedded server, with a private clone and a simulated Argo CD.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use konfidence_sdk::application::config::FILE;
+use konfidence_sdk::git::Remote;
+use konfidence_sdk::git::project::apps::Apps;
+use tempfile::TempDir;
+
+use super::setup::{Options, Plan};
+use crate::cluster::Cluster;
+use crate::console::ConsoleArgs;
+use crate::dev::Dev;
+use crate::embedded::Embedded;
+use crate::failure::Failure;
+use crate::format::{complain, data, say_lines};
+use crate::git::checkout::{Checkout, git};
+use crate::name;
+
+/// Try promotion through git on this checkout, without a cluster, until SIGINT or SIGTERM
+///
+/// It makes a private clone of the last commit, and promotes the apps in that, with a simulated Argo CD. It changes nothing in
+/// your checkout, never contacts its remote, and removes the clone at the end.
+#[derive(Args)]
+pub(crate) struct Try {
+    /// The files with the versions, such as 'apps/{app}/values-{stage}.yaml' [default: the apps of konfidence.yaml]
+    #[arg(value_parser = name::text)]
+    pattern: Option<String>,
+
+    /// With a pattern: the stages, in their order
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
+    stages: Vec<String>,
+
+    #[command(flatten)]
+    console: ConsoleArgs,
+}
+
+impl Try {
+    /// Runs the command.
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let checkout = Checkout::here()?;
+        let apps = match &self.pattern {
+Some(pattern) => {
+let stages: Vec<_> = self.stages.iter().map(|stage| (stage.clone(), Vec::new())).collect();
+super::init::propose(&checkout, &Remote::new("file:///trial", "main"), pattern, &stages, None)?.apps
+}
+None => super::in_file(Path::new(FILE))?.ok_or_else(|| {
+Failure::Usage(format!("this folder has no {FILE} with `apps`: name a pattern, such as 'apps/{{app}}/values-{{stage}}.yaml'"))
+})?,
+};
+        Box::pin(Dev::for_git()?.with_trial(Trial::new(&checkout, &apps)?, self.console).run()).await
+    }
+}
+
+/// A folder with the bare repository `origin`, which knows no remote, and its clone `work`.
+pub(crate) struct Trial {
+    folder: TempDir,
+    apps: Apps,
+}
+
+/// Commits all files of a private clone, without the user's hooks and signature.
+pub(crate) fn commit(work: &Path, author: &str, message: &str) -> Result<(), Failure> {
+    git(work, &["add", "--all"])?;
+    let options = format!(
+        "-c user.name={author} -c user.email={author}@example.com -c core.hooksPath=.git/none commit --no-gpg-sign -m"
+    );
+    git(work, &options.split(' ').chain([message]).collect::<Vec<_>>()).map(drop)
+}
+
+impl Trial {
+    pub(crate) fn new(checkout: &Checkout, apps: &Apps) -> Result<Self, Failure> {
+        let folder = TempDir::with_prefix("konfidence-try-").map_err(Failure::other)?;
+        let origin = folder.path().join("origin");
+        let clone = ["clone", "--quiet", "--shared", "--template="];
+        git(
+            folder.path(),
+            &[
+                &["-c", "clone.defaultRemoteName=origin"],
+                &clone[..],
+                &["--bare", &checkout.root.to_string_lossy(), "origin"],
+            ]
+            .concat(),
+        )?;
+        git(&origin, &["config", "--remove-section", "remote.origin"])?;
+        git(&origin, &["config", "uploadpack.allowFilter", "true"])?;
+        let branches: BTreeSet<_> = apps.environments.iter().map(|stage| &stage.target.branch).collect();
+        for branch in branches.iter().filter(|branch| branches.len() == 1 || checkout.has_pushed(branch)) {
+            let revision = if branches.len() == 1 { "HEAD".into() } else { format!("refs/remotes/origin/{branch}") };
+            git(
+                &origin,
+                &["update-ref", &format!("refs/heads/{branch}"), &git(&checkout.root, &["rev-parse", &revision])?],
+            )?;
+        }
+        let first = &apps.environments[0].target.branch;
+        git(
+            folder.path(),
+            &[&clone[..], &["--config=pull.rebase=true", "--branch", first, "origin", "work"]].concat(),
+        )?;
+        let text = apps.for_trial(&format!("file://{}", origin.display()).replace(' ', "%20"));
+        let trial = Self { folder, apps: Apps::parse(&text).unwrap_or(Err(String::new())).map_err(Failure::Other)? };
+        // The team's own file may be a link that leads out of the clone.
+        _ = std::fs::remove_file(trial.work().join(FILE));
+        std::fs::write(trial.work().join(FILE), text).map_err(Failure::other)?;
+        git(&trial.work(), &["add", "--force", FILE])?;
+        trial.push("Konfidence", "begin the trial")?;
+        Ok(trial)
+    }
+
+    pub(crate) fn work(&self) -> PathBuf {
+        self.folder.path().join("work")
+    }
+
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
+        self.folder.path().join("kubeconfig")
+    }
+
+    /// Commits the changes in the clone, and pushes them to the private repository.
+    pub(crate) fn push(&self, author: &str, message: &str) -> Result<(), Failure> {
+        commit(&self.work(), author, message)?;
+        git(&self.work(), &["push", "--no-verify", "../origin", "HEAD"]).map(drop)
+    }
+
+    /// Sets the project up, and returns the table of its apps and the remarks on those.
+    pub(crate) async fn set_up(&self, embedded: &Embedded) -> Result<(String, Vec<String>), Failure> {
+        let cluster = Cluster::new(embedded.client(), self.apps.project.name.clone(), embedded.url());
+        let plan = Plan::new(&cluster, &self.apps, Options::default()).await?;
+        plan.apply().await?;
+        Ok((super::table(&plan.expansion), plan.expansion.remarks))
+    }
+
+    /// Sets the project up, and says how to go on.
+    pub(crate) async fn begin(&self, embedded: &Embedded) -> Result<(), Failure> {
+        let (table, remarks) = self.set_up(embedded).await?;
+        data(table)?;
+        remarks.iter().map(|remark| format!("note: {remark}")).for_each(complain);
+        let first = &self.apps.environments[0].name;
+        say_lines(&format!(
+            "\nThe trial runs in a private clone. In another terminal:\n\n  cd '{}'\n  export KUBECONFIG='{}'\n  konfidence status\n\n\
+             Change a version of {first} there, then commit, pull and push it, as your bot would. A version with `broken` in it fails.\n",
+            self.work().display(),
+            self.kubeconfig().display()
+        ))
+    }
+}

@@ -1,0 +1,212 @@
+//! The watches of the clusters in which apps run: one for each kind, however many apps there are (V36, V38).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::{StreamExt, future};
+use konfidence_sdk::git::{ClusterCache, Clusters};
+use konfidence_sdk::pipeline::ProbeError;
+use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
+use kube::runtime::watcher::{self, Event, watcher};
+use kube::{Api, Client, ResourceExt};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::domains::kubeconfig;
+
+/// Time between two requests that prove the link and the token. A watch notices the loss of neither.
+const HEARTBEAT: Duration = Duration::from_secs(5);
+/// Timeout for such a request.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the first lists.
+const FIRST_LISTS: Duration = Duration::from_mins(1);
+/// How often a kind that is forbidden or not served is tried again.
+const RETRY: Duration = Duration::from_secs(20);
+/// A cluster that no Stage has asked for in this time is no longer watched.
+const IDLE: Duration = Duration::from_mins(3);
+
+/// By kubeconfig, a cache and its last use.
+type Caches = Mutex<BTreeMap<Option<String>, (ClusterCache, Instant)>>;
+
+/// Reads clusters over the network.
+#[derive(Default)]
+pub struct WatchedClusters {
+    own: OnceLock<Client>,
+    caches: Arc<Caches>,
+}
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl WatchedClusters {
+    /// Sets the client of the controllers' own cluster.
+    pub fn connect(&self, own: Client) {
+        self.own.get_or_init(|| own);
+    }
+}
+
+#[async_trait]
+impl Clusters for WatchedClusters {
+    fn watch(&self, kubeconfig: Option<&str>) -> ClusterCache {
+        let mut caches = lock(&self.caches);
+        let (cache, used) = caches.entry(kubeconfig.map(str::to_owned)).or_insert_with_key(|kubeconfig| {
+            let cache = ClusterCache::default();
+            let following = Box::pin(keep_following(self.own.get().cloned(), kubeconfig.clone(), cache.clone()));
+            let expiry = Box::pin(expire(self.caches.clone(), kubeconfig.clone()));
+            tokio::spawn(async move { _ = future::select(following, expiry).await });
+            (cache, Instant::now())
+        });
+        *used = Instant::now();
+        cache.clone()
+    }
+
+    async fn nudge(&self, kubeconfig: &str, kind: &ApiResource, patch: &Value) {
+        let Ok(client) = connect(kubeconfig).await else { return };
+        let [namespace, name] = ["namespace", "name"].map(|key| patch["metadata"][key].as_str().unwrap_or_default());
+        let api = Api::<DynamicObject>::namespaced_with(client, namespace, kind);
+        _ = timeout(TIMEOUT, api.patch(name, &PatchParams::default(), &Patch::Merge(patch))).await;
+    }
+}
+
+/// Ends once it has removed a cache that is not used.
+async fn expire(caches: Arc<Caches>, kubeconfig: Option<String>) {
+    loop {
+        sleep(IDLE).await;
+        let mut caches = lock(&caches);
+        if caches.get(&kubeconfig).is_none_or(|(_, used)| used.elapsed() >= IDLE) {
+            caches.remove(&kubeconfig);
+            return;
+        }
+    }
+}
+
+async fn keep_following(own: Option<Client>, kubeconfig: Option<String>, cache: ClusterCache) {
+    loop {
+        let client = match &kubeconfig {
+            Some(kubeconfig) => connect(kubeconfig).await,
+            None => own.clone().ok_or_else(silence),
+        };
+        cache.lose(match client {
+            Ok(client) => describe(&follow(&client, &cache).await),
+            Err(error) => describe(&error),
+        });
+        sleep(HEARTBEAT).await;
+    }
+}
+
+fn describe(error: &ProbeError) -> String {
+    match error {
+        ProbeError::Invalid(why) => format!("has a kubeconfig that is refused, because {why}"),
+        ProbeError::Unreachable(why) => {
+            format!("does not answer ({why}); check that the controllers can reach its API server")
+        }
+        _ => "refuses the token, which may have expired; renew it with `konfidence cluster grant`".into(),
+    }
+}
+
+fn silence() -> ProbeError {
+    ProbeError::Unreachable("timed out".into())
+}
+
+async fn connect(kubeconfig: &str) -> Result<Client, ProbeError> {
+    let (_, clients) =
+        timeout(TIMEOUT, kubeconfig::clients("git", kubeconfig.as_bytes())).await.map_err(|_| silence())??;
+    let mut failure = silence();
+    for client in clients {
+        match ping(&client).await {
+            Ok(()) => return Ok(client),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
+async fn ping(client: &Client) -> Result<(), ProbeError> {
+    match timeout(TIMEOUT, client.list_core_api_versions()).await.map_err(|_| silence())? {
+        Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => Err(ProbeError::Unauthorized),
+        answer => answer.map(drop).map_err(|error| kubeconfig::unreachable(&error)),
+    }
+}
+
+/// Fills `cache` until the cluster is lost, and returns why.
+async fn follow(client: &Client, cache: &ClusterCache) -> ProbeError {
+    let began = Instant::now();
+    let heartbeat = async {
+        loop {
+            sleep(HEARTBEAT).await;
+            // One lost request is not worth restarting every soak.
+            if ping(client).await.is_err()
+                && let Err(error) = ping(client).await
+            {
+                return error;
+            }
+            if cache.is_connecting() && began.elapsed() > FIRST_LISTS {
+                return silence();
+            }
+        }
+    };
+    let watches = future::select_all(ClusterCache::kinds().map(|kind| Box::pin(follow_kind(client, kind, cache))));
+    tokio::select! {
+        error = heartbeat => error,
+        (error, ..) = watches => error,
+    }
+}
+
+fn status_code(error: &watcher::Error) -> Option<u16> {
+    match error {
+        watcher::Error::InitialListFailed(kube::Error::Api(status))
+        | watcher::Error::WatchStartFailed(kube::Error::Api(status))
+        | watcher::Error::WatchFailed(kube::Error::Api(status))
+        | watcher::Error::WatchError(status) => Some(status.code),
+        _ => None,
+    }
+}
+
+async fn follow_kind(client: &Client, resource: ApiResource, cache: &ClusterCache) -> ProbeError {
+    let kind = &resource.kind;
+    let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
+    // A page is parsed whole. A short watch ends before a load balancer drops it silently.
+    let begin = || watcher(api.clone(), watcher::Config::default().page_size(100).timeout(120)).boxed();
+    let mut events = begin();
+    let mut listed = BTreeSet::new();
+    let mut failures = Vec::new();
+    while let Some(event) = events.next().await {
+        match event {
+            Ok(Event::Init) => listed.clear(),
+            Ok(Event::InitApply(object)) => {
+                listed.insert((object.namespace().unwrap_or_default(), object.name_any()));
+                cache.put(kind, json!(object));
+            }
+            Ok(Event::InitDone) => cache.listed(kind, &std::mem::take(&mut listed)),
+            Ok(Event::Apply(object)) => cache.put(kind, json!(object)),
+            Ok(Event::Delete(object)) => {
+                cache.remove(kind, &object.namespace().unwrap_or_default(), &object.name_any())
+            }
+            Err(error) => match status_code(&error) {
+                Some(401) => return ProbeError::Unauthorized,
+                Some(code @ (403 | 404)) => {
+                    if code == 403 {
+                        cache.forbid(kind);
+                    } else {
+                        cache.listed(kind, &BTreeSet::new());
+                    }
+                    sleep(RETRY).await;
+                    events = begin();
+                }
+                _ => {
+                    // A watch breaks now and then, and goes on where it was.
+                    failures.retain(|at: &Instant| at.elapsed() < IDLE);
+                    failures.push(Instant::now());
+                    if failures.len() > 4 {
+                        return kubeconfig::unreachable(&error);
+                    }
+                    sleep(Duration::from_secs(1)).await;
+                }
+            },
+        }
+    }
+    silence()
+}

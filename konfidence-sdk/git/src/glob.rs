@@ -1,0 +1,46 @@
+//! Patterns of files and keys: `*` is a part of one name, `**` is any folders, and `{app}` is a name that is the same each time.
+
+pub(crate) const APP: &str = "{app}";
+
+/// What the wildcards of a pattern stand for in one text.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Match<'a> {
+    pub(crate) app: Option<&'a str>,
+    /// The text of each `*` and `**`, in their order.
+    pub(crate) parts: Vec<&'a str>,
+}
+
+/// Maximum number of wildcards, each of which multiplies the time of a search.
+pub(crate) const MAX_WILDCARDS: usize = 8;
+
+pub(crate) fn find<'a>(pattern: &str, text: &'a str) -> Option<Match<'a>> {
+    rest(pattern, text, None)
+}
+
+/// Returns whether a key or a value fits. Its slashes are letters like any other.
+pub(crate) fn fits(pattern: &str, text: &str) -> bool {
+    find(&pattern.replace('/', "\u{0}"), &text.replace('/', "\u{0}")).is_some()
+}
+
+fn rest<'a>(pattern: &str, text: &'a str, app: Option<&'a str>) -> Option<Match<'a>> {
+    let Some(start) = [pattern.find('*'), pattern.find(APP)].into_iter().flatten().min() else {
+        return (pattern == text).then(|| Match { app, parts: Vec::new() });
+    };
+    let text = text.strip_prefix(&pattern[..start])?;
+    let pattern = &pattern[start..];
+    let wildcard = [APP, "**/", "**", "*"].into_iter().find(|wildcard| pattern.starts_with(wildcard))?;
+    let longest = if wildcard.starts_with("**") { text.len() } else { text.find('/').unwrap_or(text.len()) };
+    (0..=longest).filter_map(|end| text.split_at_checked(end)).find_map(|(part, after)| {
+        let pattern = &pattern[wildcard.len()..];
+        match wildcard {
+            APP if part.is_empty() || app.is_some_and(|app| app != part) => None,
+            APP => rest(pattern, after, Some(part)),
+            "**/" if !part.is_empty() && !part.ends_with('/') => None,
+            _ => {
+                let mut found = rest(pattern, after, app)?;
+                found.parts.insert(0, part);
+                Some(found)
+            }
+        }
+    })
+}

@@ -1,0 +1,233 @@
+//! The appliers, workloads and pods of one cluster, which all its apps share (V36).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use kube::core::ApiResource;
+use serde_json::{Value, json};
+
+use super::kinds::{self, Body};
+use super::workloads::{Workload, WorkloadKind, WorkloadName};
+use super::{Kind, Name, Observed, Sight, flux, items, text};
+
+/// The owner of a Helm hook, which may belong to any HelmRelease.
+const ANY_OWNER: &str = "*";
+
+/// What is known about one cluster. An implementation of [`Clusters`](crate::Clusters) fills it. Clones share it.
+///
+/// It is used once each of its [kinds](Self::kinds) is [listed](Self::listed) or [forbidden](Self::forbid).
+#[derive(Clone, Default)]
+pub struct ClusterCache(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    /// By kind, namespace and name.
+    objects: BTreeMap<String, BTreeMap<String, BTreeMap<String, Entry>>>,
+    /// The kinds that have been answered since the last loss, each with whether it may be read.
+    answered: BTreeMap<String, bool>,
+    is_complete: bool,
+    loss: Option<String>,
+    /// The objects that many apps share, until the next change.
+    shared: BTreeMap<String, Arc<Observed>>,
+}
+
+struct Entry {
+    /// The workload of a pod, or the HelmRelease of a workload.
+    owner: Box<str>,
+    /// As text, an object takes a tenth of the memory.
+    json: Box<str>,
+}
+
+/// Why a cache says nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Blind {
+    /// The first answer has yet to come.
+    Connecting,
+    /// With the predicate of a sentence about the cluster.
+    Lost(String),
+}
+
+impl ClusterCache {
+    /// Returns the kinds that it holds.
+    pub fn kinds() -> [ApiResource; 9] {
+        macro_rules! erased {
+($($kind:ident),+) => { [$(ApiResource::erase::<kinds::$kind>(&())),+] };
+}
+        erased!(Application, HelmRelease, Kustomization, Deployment, StatefulSet, DaemonSet, CronJob, Job, Pod)
+    }
+
+    /// Adds or replaces an object. Of a pod's spec only the images are kept.
+    pub fn put(&self, kind: &str, mut object: Value) {
+        trim(kind, &mut object);
+        let entry = Entry { owner: owner(kind, &object["metadata"]).into(), json: object.to_string().into() };
+        let [namespace, name] = ["namespace", "name"].map(|key| text(&object["metadata"][key]).to_owned());
+        self.change().objects.entry(kind.into()).or_default().entry(namespace).or_default().insert(name, entry);
+    }
+
+    /// Removes an object.
+    pub fn remove(&self, kind: &str, namespace: &str, name: &str) {
+        if let Some(objects) = self.change().objects.get_mut(kind).and_then(|all| all.get_mut(namespace)) {
+            objects.remove(name);
+        }
+    }
+
+    /// Notes that a list has ended, and removes the objects whose namespace and name it lacked. That of an unserved kind is empty.
+    pub fn listed(&self, kind: &str, names: &BTreeSet<(String, String)>) {
+        let mut state = self.change();
+        state.objects.entry(kind.into()).or_default().retain(|namespace, objects| {
+            objects.retain(|name, _| names.contains(&(namespace.clone(), name.clone())));
+            !objects.is_empty()
+        });
+        state.answer(kind, true);
+    }
+
+    /// Notes that a kind may not be listed.
+    pub fn forbid(&self, kind: &str) {
+        let mut state = self.change();
+        state.objects.remove(kind);
+        state.answer(kind, false);
+    }
+
+    /// Forgets everything until all kinds are answered again. `why` is a predicate such as "does not answer", with the remedy.
+    pub fn lose(&self, why: impl Into<String>) {
+        *self.lock() = State { loss: Some(why.into()), ..State::default() };
+    }
+
+    /// Returns whether the cluster has neither answered nor failed to yet.
+    pub fn is_connecting(&self) -> bool {
+        self.lock().blindness() == Some(Blind::Connecting)
+    }
+
+    pub(crate) fn observe(
+        &self,
+        name: Name,
+        is_granted: &dyn Fn(&str) -> bool,
+        is_shared: bool,
+    ) -> Result<Arc<Observed>, Blind> {
+        let mut state = self.lock();
+        state.blindness().map_or(Ok(()), Err)?;
+        if !state.may_read(&format!("{:?}", name.kind)) {
+            let command = if name.cluster.is_empty() { "setup" } else { "cluster grant" };
+            return Err(Blind::Lost(format!(
+                "forbids listing the kind {:?}; have an admin run `konfidence {command}`",
+                name.kind
+            )));
+        }
+        // Only projects that may read all namespaces see the same.
+        if !is_shared || !is_granted("*") {
+            return Ok(Arc::new(state.observe(name, is_granted)));
+        }
+        let key = name.to_string();
+        let observed = state.shared.remove(&key).unwrap_or_else(|| Arc::new(state.observe(name, is_granted)));
+        state.shared.insert(key, observed.clone());
+        Ok(observed)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn change(&self) -> MutexGuard<'_, State> {
+        let mut state = self.lock();
+        state.shared.clear();
+        state
+    }
+}
+
+impl State {
+    fn answer(&mut self, kind: &str, may_read: bool) {
+        self.answered.insert(kind.into(), may_read);
+        self.is_complete = ClusterCache::kinds().iter().all(|kind| self.answered.contains_key(&kind.kind));
+    }
+
+    fn blindness(&self) -> Option<Blind> {
+        (!self.is_complete).then(|| self.loss.clone().map_or(Blind::Connecting, Blind::Lost))
+    }
+
+    fn may_read(&self, kind: &str) -> bool {
+        self.answered.get(kind) == Some(&true)
+    }
+
+    fn get(&self, kind: &str, namespace: &str, name: &str) -> Option<Body> {
+        serde_json::from_str(&self.objects.get(kind)?.get(namespace)?.get(name)?.json).ok()
+    }
+
+    fn owned_by(&self, kind: &str, namespace: &str, owner: &str) -> Vec<Body> {
+        let all = self.objects.get(kind).and_then(|all| all.get(namespace)).into_iter().flat_map(BTreeMap::values);
+        let own = all.filter(|entry| [owner, ANY_OWNER].contains(&&*entry.owner));
+        own.filter_map(|entry| serde_json::from_str(&entry.json).ok()).collect()
+    }
+
+    fn observe(&self, name: Name, is_granted: &dyn Fn(&str) -> bool) -> Observed {
+        let body = self.get(&format!("{:?}", name.kind), &name.namespace, &name.object);
+        let mut observed = Observed::new(name, body);
+        let Some(namespaces) = observed.workload_namespaces() else {
+            return Observed { sight: Sight::Elsewhere, ..observed };
+        };
+        let may_list = self.may_read("Pod") && WorkloadKind::ALL.iter().all(|kind| self.may_read(&format!("{kind:?}")));
+        let sees_pods = |namespace: &str| may_list && is_granted(namespace);
+        let mut names = BTreeSet::from_iter(observed.inventory());
+        for namespace in namespaces {
+            if !sees_pods(&namespace) {
+                observed.sight = Sight::NotGranted(namespace);
+            } else if let Some(release) = observed.body.as_ref().filter(|_| observed.name.kind == Kind::HelmRelease) {
+                names.extend(self.installed_by(release, &namespace));
+            }
+        }
+        let is_workload = matches!(observed.name.kind, Kind::Deployment | Kind::StatefulSet);
+        for name in names.into_iter().filter(|name| is_workload || sees_pods(&name.namespace)) {
+            let pods =
+                if sees_pods(&name.namespace) { self.owned_by("Pod", &name.namespace, &name.name) } else { Vec::new() };
+            match self.get(&format!("{:?}", name.kind), &name.namespace, &name.name) {
+                Some(body) => {
+                    let cluster = observed.name.cluster.clone();
+                    observed.workloads.push(Workload { cluster, ..Workload::new(name, &body, &pods) });
+                }
+                None => observed.missing.push(name),
+            }
+        }
+        observed
+    }
+
+    fn installed_by(&self, release: &Body, namespace: &str) -> Vec<WorkloadName> {
+        let of_kind = |kind: WorkloadKind| {
+            let bodies = self.owned_by(&format!("{kind:?}"), namespace, release.name()).into_iter();
+            let own = bodies.filter(|body| flux::installs(release, body));
+            own.map(move |body| WorkloadName { kind, namespace: namespace.into(), name: body.name().into() })
+        };
+        WorkloadKind::ALL.into_iter().flat_map(of_kind).collect()
+    }
+}
+
+fn owner<'a>(kind: &str, metadata: &'a Value) -> &'a str {
+    if kind == "Pod" {
+        let owners = items(&metadata["ownerReferences"]);
+        let controller = owners.iter().find(|owner| owner["controller"] == true).or(owners.first());
+        let name = controller.map_or("", |owner| text(&owner["name"]));
+        return name.strip_suffix(&format!("-{}", text(&metadata["labels"]["pod-template-hash"]))).unwrap_or(name);
+    }
+    let of_hook = metadata["annotations"].get("helm.sh/hook").map(|_| ANY_OWNER);
+    metadata["labels"]["helm.toolkit.fluxcd.io/name"].as_str().or(of_hook).unwrap_or_default()
+}
+
+/// Drops what no rule reads, such as environment variables.
+fn trim(kind: &str, object: &mut Value) {
+    let mut retain = |pointer, is_kept: fn(&str) -> bool| {
+        if let Some(map) = object.pointer_mut(pointer).and_then(Value::as_object_mut) {
+            map.retain(|key, _| is_kept(key));
+        }
+    };
+    retain("/metadata", |key| key != "managedFields");
+    retain("/metadata/annotations", |key| key.ends_with("/hook"));
+    let pod = match kind {
+        "Application" => return retain("/status", |key| key != "history"),
+        "Pod" => "/spec",
+        "CronJob" => "/spec/jobTemplate/spec/template/spec",
+        _ => "/spec/template/spec",
+    };
+    if let Some(pod) = object.pointer_mut(pod) {
+        let images =
+            |list| items(&pod[list]).iter().map(|container| json!({"image": container["image"]})).collect::<Value>();
+        *pod = json!({"containers": images("containers"), "initContainers": images("initContainers")});
+    }
+}

@@ -1,0 +1,98 @@
+//! Whether each cluster answers, and shows the version that git has for each app (V37).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
+
+use super::{AppStage, Expansion};
+use crate::evidence::{self, State, learning};
+use crate::observe::Observed;
+use crate::observe::apps::{clusters_of, observe};
+use crate::record::Release;
+use crate::{Clusters, access};
+
+/// What the clusters show.
+#[derive(Default)]
+pub struct Examination {
+    /// A sentence about each stage and each app that is not seen, as an error unless all is well.
+    pub findings: Vec<Result<String, String>>,
+    /// Two stages of an app that rest on the same object, under whichever names.
+    pub overlap: Option<String>,
+}
+
+impl Expansion<'_> {
+    /// Looks at the clusters that `secret` grants. `None`: one has yet to answer, so call again.
+    pub fn examine(
+        &self,
+        clusters: &dyn Clusters,
+        secret: &Secret,
+        may_read_pods: bool,
+        now: Timestamp,
+    ) -> Option<Examination> {
+        let kubeconfigs = access::kubeconfigs(secret);
+        let mut examination = Examination::default();
+        let mut users = BTreeMap::new();
+        for environment in &self.apps.environments {
+            let mut lost = BTreeSet::new();
+            let mut seen = 0;
+            let mut all = 0;
+            for stage in self.stages.iter().filter(|stage| stage.environment.name == environment.name) {
+                all += 1;
+                let sighting = observe(Some(clusters), &kubeconfigs, &stage.app, &stage.target, &|_| may_read_pods);
+                if sighting.is_connecting {
+                    return None;
+                }
+                for (uid, name) in sighting.observed.iter().flat_map(identities) {
+                    if let Some(other) =
+                        users.insert((&stage.app, uid), &environment.name).filter(|other| **other != environment.name)
+                    {
+                        let remedy =
+                            "check each stage's `cluster`, and the contexts that `konfidence cluster grant` was given";
+                        examination.overlap =
+                            Some(format!("{other}/{} and {stage} both rest on {name}; {remedy}", stage.app));
+                    }
+                }
+                match show(stage, &sighting.observed, now) {
+                    _ if !sighting.lost.is_empty() => lost.extend(sighting.lost),
+                    Ok(()) => seen += 1,
+                    Err(why) => examination.findings.push(Err(format!("{stage}: {why}"))),
+                }
+            }
+            let names = clusters_of(&environment.target).join(" and ");
+            let proof = format!(
+                "{}: the cluster {names} answers, and shows the versions of {seen} of {all} apps",
+                environment.name
+            );
+            examination.findings.extend((seen > 0).then_some(Ok(proof)));
+            examination.findings.extend(lost.into_iter().map(|why| Err(format!("{}: {why}", environment.name))));
+        }
+        Some(examination)
+    }
+}
+
+/// Returns the uid and the name of an object, and of its workloads.
+fn identities(object: &Observed) -> impl Iterator<Item = (String, String)> {
+    let own = object.body.as_ref().and_then(|body| Some((body.metadata.uid.clone()?, object.name.to_string())));
+    own.into_iter().chain(object.workloads.iter().filter_map(|workload| Some((workload.uid.clone()?, workload.id()))))
+}
+
+/// Judges the present versions as an adoption, which each of them has to show.
+fn show(stage: &AppStage<'_>, observed: &[Observed], now: Timestamp) -> Result<(), String> {
+    let mut target = stage.target.clone();
+    learning::complete(
+        &mut target,
+        &learning::learn(&stage.app, &stage.target, &stage.values, observed, &BTreeMap::new()),
+    );
+    let mut release = Release {
+        values: stage.values.clone(),
+        changed: stage.versions.keys().cloned().collect(),
+        required: stage.versions.keys().cloned().collect(),
+        // In a busy repository an applier is always some commits behind.
+        fetched_by: observed.iter().filter(|it| it.revision(&target).is_some()).map(|it| it.name.to_string()).collect(),
+        is_adopted: true,
+        ..Release::default()
+    };
+    let (verdict, _) = evidence::judge(&target, &mut release, &BTreeSet::new(), None, observed, now);
+    if verdict.state == State::Running { Ok(()) } else { Err(verdict.text) }
+}

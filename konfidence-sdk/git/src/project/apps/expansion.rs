@@ -1,0 +1,338 @@
+//! The apps that a project's patterns stand for (V26 to V28).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use konfidence_types::git::GitTarget;
+
+use super::config::{AppsEntry, FieldPattern};
+use super::pairing::{self, Found, Side};
+use super::{Apps, Environment, Tree, Trees};
+use crate::access;
+use crate::fields::{self, Values, patterns};
+use crate::glob::{self, APP};
+use crate::observe::apps::clusters_of;
+use crate::observe::image_name;
+use crate::project::config::require_name;
+use crate::versions::{Versions, adoptable};
+
+/// Maximum number of fields of one app in one stage, which is that of a DeploymentTarget.
+const MAX_FIELDS: usize = 128;
+
+/// One app in one environment, which is one Stage.
+pub struct AppStage<'a> {
+    /// The app's name.
+    pub app: String,
+    /// Its environment.
+    pub environment: &'a Environment,
+    /// Its place in git.
+    pub target: GitTarget,
+    /// What git has.
+    pub versions: Versions,
+    pub(super) values: Values,
+}
+
+/// All that the patterns match.
+pub struct Expansion<'a> {
+    /// The file.
+    pub apps: &'a Apps,
+    /// By app, and for each app in the order of the stages.
+    pub stages: Vec<AppStage<'a>>,
+    /// A sentence about each thing that is left out.
+    pub remarks: Vec<String>,
+    /// The apps that are left out because of a fault. They do not count as gone.
+    pub(super) faulty: BTreeSet<String>,
+}
+
+/// What the files have under one name.
+#[derive(Default)]
+struct Candidate<'a> {
+    entry: Option<&'a AppsEntry>,
+    found: Vec<Found>,
+    /// By stage and pattern, the folder that gives the name.
+    folders: BTreeMap<(usize, &'a str), String>,
+    fault: Option<String>,
+}
+
+impl std::fmt::Display for AppStage<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.environment.name, self.app)
+    }
+}
+
+/// Returns the folder in which `path` gets the name `app`, and what the wildcards below that stand for.
+pub(super) fn split_at_app(pattern: &str, path: &str, app: &str) -> (String, String) {
+    let above = pattern.split(APP).next().filter(|_| pattern.contains(APP)).unwrap_or_default();
+    let mut parts = glob::find(pattern, path).unwrap_or_default().parts.into_iter();
+    let above = above.replace("**/", "*").replace("**", "*");
+    let folder = above.split('*').map(str::to_owned).reduce(|all, next| all + parts.next().unwrap_or_default() + &next);
+    (folder.unwrap_or_default() + app, parts.collect::<Vec<_>>().join("/"))
+}
+
+impl Apps {
+    /// Finds the apps in `trees`. A fault of one app leaves only that out.
+    pub fn expand(&self, trees: &Trees) -> Result<Expansion<'_>, String> {
+        self.require_few(trees.values().flat_map(|tree| tree.files.keys()))?;
+        let empty = Tree::default();
+        let trees: Vec<_> =
+            self.environments.iter().map(|stage| trees.get(&stage.target.branch).unwrap_or(&empty)).collect();
+        let mut candidates = BTreeMap::new();
+        let mut expansion = Expansion { apps: self, stages: Vec::new(), remarks: Vec::new(), faulty: BTreeSet::new() };
+        for entry in &self.entries {
+            let mut idle = Vec::new();
+            for field in &entry.fields {
+                idle.extend(self.collect(entry, field, &trees, &mut candidates)?);
+            }
+            if idle.len() == entry.fields.len() {
+                return Err(idle.swap_remove(0));
+            }
+            expansion.remarks.extend(idle);
+        }
+        let mut unversioned = Vec::new();
+        for (app, candidate) in candidates {
+            if candidate.found.is_empty() && candidate.fault.is_none() {
+                unversioned.push(app);
+            } else if let Err(why) = expansion.add(&app, candidate, &trees) {
+                expansion.remarks.push(format!("{app} is left out: {why}"));
+                expansion.faulty.insert(app);
+            }
+        }
+        if !unversioned.is_empty() {
+            expansion.remarks.push(format!(
+                "these are left out, because their files have no version of their own: {}",
+                unversioned.join(", ")
+            ));
+        }
+        expansion.require_own_fields()?;
+        expansion.mark_shared();
+        expansion.remark_on_unused();
+        Ok(expansion)
+    }
+
+    /// Adds what one pattern matches. If that is nothing, returns a sentence about it.
+    fn collect<'a>(
+        &self,
+        entry: &'a AppsEntry,
+        field: &'a FieldPattern,
+        trees: &[&Tree],
+        candidates: &mut BTreeMap<String, Candidate<'a>>,
+    ) -> Result<Option<String>, String> {
+        let mut example = None;
+        let mut has_matched = false;
+        for (index, (stage, tree)) in self.environments.iter().zip(trees).enumerate() {
+            let pattern = entry.files_of(field, &stage.name);
+            let app_of = |pattern: &str, path: &str| {
+                let app = glob::find(pattern, path)?.app.or(entry.name.as_deref())?;
+                (!entry.except.iter().any(|name| glob::fits(name, app))).then(|| app.to_owned())
+            };
+            for (path, why) in &tree.unreadable {
+                // A link may also stand for a folder on the way to the files.
+                let ends = pattern.match_indices('/').map(|(end, _)| end).chain([pattern.len()]);
+                let mut starts = ends.map(|end| &pattern[..end]).filter(|start| !start.ends_with("**"));
+                let Some(start) = starts.rfind(|start| glob::find(start, path).is_some()) else { continue };
+                if start == path && entry.name.is_none() {
+                    return Err(why.clone());
+                }
+                if let Some(app) = app_of(start, path) {
+                    candidates.entry(app).or_default().fault = Some(why.clone());
+                    has_matched = true;
+                }
+            }
+            for (path, text) in &tree.files {
+                let Some(app) = app_of(&pattern, path) else { continue };
+                example.get_or_insert(path);
+                let candidate = candidates.entry(app.clone()).or_default();
+                let found = patterns::expand(&field.in_file(path, &app, &stage.name), text);
+                has_matched |= found.as_ref().is_ok_and(|found| !found.is_empty()) || found.is_err();
+                let (folder, subfolder) = split_at_app(&pattern, path, &app);
+                for own in found.map_err(|why| candidate.fault = Some(why.into())).unwrap_or_default() {
+                    candidate.claim(&app, entry, (index, &field.file), &folder)?;
+                    if !candidate
+                        .found
+                        .iter()
+                        .any(|known| known.stage == index && fields::is_same_place(&known.field, &own))
+                    {
+                        candidate.found.push(Found::new((index, &stage.name), &field.file, subfolder.clone(), own));
+                    }
+                }
+            }
+        }
+        let path = field.path.as_deref().unwrap_or("# konfidence: NAME");
+        Ok((!has_matched).then(|| match example {
+Some(file) => format!("`{path}` matches no version in files such as {file}; correct that field's `path` or `value`"),
+None => format!("{} matches no file; write it from the repository's root, check the names of the stages, and push the files", field.file),
+}))
+    }
+
+    /// Returns the stage from which an app that has `stages` gets its versions in `stage`.
+    fn source_of(&self, stage: usize, stages: &BTreeSet<usize>, skips_gaps: bool) -> Option<&String> {
+        let name = self.environments[stage].source.as_ref()?;
+        let source = self.environments.iter().position(|other| other.name == *name)?;
+        if stages.contains(&source) {
+            Some(name)
+        } else {
+            self.source_of(source, stages, skips_gaps).filter(|_| skips_gaps)
+        }
+    }
+}
+
+impl<'a> Candidate<'a> {
+    /// Refuses a second entry or a second folder for one name.
+    fn claim(&mut self, app: &str, entry: &'a AppsEntry, key: (usize, &'a str), folder: &str) -> Result<(), String> {
+        if !std::ptr::eq(*self.entry.get_or_insert(entry), entry) {
+            return Err(format!("two entries of `apps` have the app {app}; add it to the `except` of one"));
+        }
+        match self.folders.entry(key).or_insert_with(|| folder.into()) {
+            known if known == folder => Ok(()),
+            known => Err(format!(
+                "{known} and {folder} both give the name {app}; add that to `except`, and give each an entry with a `name`"
+            )),
+        }
+    }
+}
+
+impl Expansion<'_> {
+    fn add(&mut self, app: &str, candidate: Candidate<'_>, trees: &[&Tree]) -> Result<(), String> {
+        candidate.fault.map_or(Ok(()), Err)?;
+        require_name("", app)
+            .map_err(|why| format!("{why}; add it to `except`, and give it an entry with a `name`"))?;
+        let Some(entry) = candidate.entry else { return Ok(()) };
+        let apps = self.apps;
+        let present: BTreeSet<_> = candidate.found.iter().map(|found| found.stage).collect();
+        let source_of = |stage| apps.source_of(stage, &present, entry.skip_missing_stages);
+        let side = |stage: usize| Side {
+            name: &apps.environments[stage].name,
+            files: &trees[stage].files,
+            is_first: source_of(stage).is_none(),
+        };
+        let (paired, mut unpaired) =
+            pairing::pair(app, candidate.found, &present.iter().map(|stage| (*stage, side(*stage))).collect());
+        if paired.is_empty() {
+            return Err(unpaired.swap_remove(0).1);
+        }
+        let mut remarks: Vec<_> = unpaired.iter().map(|(name, why)| format!("{name} is left alone: {why}")).collect();
+        let mut stages = Vec::new();
+        for &index in &present {
+            let environment = &apps.environments[index];
+            let mut target = environment.target.clone();
+            target.fields.extend(paired.iter().filter(|found| found.stage == index).map(|found| found.field.clone()));
+            target.observe = entry.observed(app, &environment.name);
+            target.app.get_or_insert_default().source = source_of(index).cloned();
+            if target.fields.len() > MAX_FIELDS {
+                return Err(format!("it has more than {MAX_FIELDS} fields in {}; split it", environment.name));
+            }
+            access::validate(&target)?;
+            let (values, _) = fields::read_target(&target, &trees[index].files)?;
+            adoptable(&target.fields, &values)?;
+            if let Some(earlier) = apps.source_of(index, &present, true).filter(|_| source_of(index).is_none()) {
+                remarks.push(format!(
+                    "it lacks a stage between {earlier} and {}; `skipMissingStages: true` promotes across that gap",
+                    environment.name
+                ));
+            }
+            stages.push(AppStage {
+                app: app.into(),
+                environment,
+                versions: fields::versions(&target.fields, &values)?,
+                target,
+                values,
+            });
+        }
+        self.remarks.extend(remarks.into_iter().map(|remark| format!("{app}: {remark}")));
+        self.stages.extend(stages);
+        Ok(())
+    }
+
+    fn require_own_fields(&self) -> Result<(), String> {
+        let mut by_file = BTreeMap::<_, Vec<&AppStage<'_>>>::new();
+        for stage in &self.stages {
+            for file in stage.target.fields.iter().map(|field| &field.file).collect::<BTreeSet<_>>() {
+                let others = by_file.entry(file).or_default();
+                if let Some((other, field)) =
+                    others.iter().find_map(|other| Some((other, access::shared_field(&stage.target, &other.target)?)))
+                {
+                    let remedy = if other.app == stage.app {
+                        "write {stage} into its `file` or `path`"
+                    } else {
+                        "narrow one pattern, or use `except`"
+                    };
+                    return Err(format!("{other} and {stage} both have the field `{}`; {remedy}", fields::key(field)));
+                }
+                others.push(stage);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the positions of the Stages that observe each object, by its cluster and its name.
+    pub(super) fn observers(&self) -> BTreeMap<(String, String), Vec<usize>> {
+        let mut observers = BTreeMap::<_, Vec<_>>::new();
+        for (index, stage) in self.stages.iter().enumerate() {
+            for cluster in clusters_of(&stage.target) {
+                for object in &stage.target.observe {
+                    observers.entry((cluster.into(), object.clone())).or_default().push(index);
+                }
+            }
+        }
+        observers
+    }
+
+    /// Notes which objects apps share. Their workloads are told apart by their images, so two apps with one image are left out.
+    fn mark_shared(&mut self) {
+        for ((_, object), observers) in self.observers() {
+            let first = &self.stages[observers[0]].app;
+            if observers.iter().all(|index| self.stages[*index].app == *first) {
+                continue;
+            }
+            let mut owners = BTreeMap::<String, BTreeSet<String>>::new();
+            for index in observers {
+                let AppStage { app, target, .. } = &mut self.stages[index];
+                let shared = &mut target.app.get_or_insert_default().shared;
+                shared.extend((!shared.contains(&object)).then(|| object.clone()));
+                for image in target.fields.iter().filter_map(|field| field.image.as_ref()) {
+                    owners.entry(image_name(image).into()).or_default().insert(app.clone());
+                }
+            }
+            for (image, apps) in owners.into_iter().filter(|(_, apps)| apps.len() > 1) {
+                let why = format!(
+                    "another app in {object} has the image {image} too; observe its own Deployment, with `names`"
+                );
+                let new = apps.into_iter().filter(|app| self.faulty.insert(app.clone()));
+                self.remarks.extend(new.map(|app| format!("{app} is left out: {why}")));
+            }
+        }
+        self.stages.retain(|stage| !self.faulty.contains(&stage.app));
+    }
+
+    /// Names the stages and the entries of `names` that have no effect, as after a typing mistake.
+    fn remark_on_unused(&mut self) {
+        let known: BTreeSet<_> = self.stages.iter().flat_map(|stage| [stage.to_string(), stage.app.clone()]).collect();
+        let is_known = |name: &&String| known.contains(*name) || name.split('/').any(|app| self.faulty.contains(app));
+        let names = self.apps.entries.iter().flat_map(|entry| entry.names.keys()).filter(|name| !is_known(name));
+        self.remarks.extend(names.map(|name| format!("`names` has {name}, which is no app; write APP or STAGE/APP")));
+        let empty = self
+            .apps
+            .environments
+            .iter()
+            .filter(|it| self.stages.iter().all(|stage| stage.environment.name != it.name));
+        self.remarks.extend(empty.map(|stage| format!("no app has the stage {}; check its name", stage.name)));
+    }
+
+    /// Returns a row for each component, with its version in each stage.
+    pub fn table(&self) -> Vec<Vec<String>> {
+        let mut rows = Vec::new();
+        for stages in self.stages.chunk_by(|one, other| one.app == other.app) {
+            let AppStage { app, versions, .. } = &stages[0];
+            for component in versions.keys() {
+                let cells = self.apps.environments.iter().map(|environment| {
+                    let stage = stages.iter().find(|stage| stage.environment.name == environment.name);
+                    let version =
+                        stage.and_then(|stage| stage.versions.get(component)).map_or("-".into(), ToString::to_string);
+                    if version.len() > 28 { format!("{version:.27}…") } else { version }
+                });
+                let name = if versions.len() == 1 { app.clone() } else { format!("{app} ({component})") };
+                rows.push([name].into_iter().chain(cells).collect());
+            }
+        }
+        rows
+    }
+}
