@@ -13,7 +13,7 @@ await() {
     local output end=$((SECONDS + 300))
     until output=$("${@:2}" 2>&1) && grep -Eq -- "$1" <<<"$output"; do
         ((SECONDS < end)) || { echo "${*:2} never printed $1, but: $output" >&2; return 1; }
-        sleep 2
+        sleep "${poll_seconds:-2}"
     done
 }
 
@@ -29,7 +29,11 @@ repository() {
     api POST user/repos "{\"name\": \"$1\", \"auto_init\": true}" >/dev/null
     git clone -q "$url" "$KONFIDENCE_NODE/gitea/$1"
     cd "$KONFIDENCE_NODE/gitea/$1"
-    kubectl apply -f - <<END
+    flux_source "$1" | kubectl apply -f -
+}
+
+flux_source() {
+    cat <<END
 {apiVersion: source.toolkit.fluxcd.io/v1, kind: GitRepository, metadata: {namespace: flux-system, name: $1},
  spec: {url: "$url", interval: 10s, ref: {branch: main}, secretRef: {name: gitea}}}
 END
@@ -37,17 +41,17 @@ END
 
 publish() {
     git add --all
-    git commit -qm "an edit by a person"
+    git commit -qm "${message:-an edit by a person}"
     await pushed sh -c 'git pull -q --rebase && git push -q && echo pushed'
 }
 
-# Print the object that applies a folder to the namespace of its own name: NAME FOLDER.
+# Print the object that applies a folder to a namespace, by default that of its own name: NAME FOLDER [NAMESPACE].
 argocd_applies() {
     echo "{apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {namespace: argocd, name: $1}, spec: {project: default,
       source: {repoURL: '$url', path: $2, targetRevision: main}, syncPolicy: {automated: {prune: true}},
-      destination: {server: 'https://kubernetes.default.svc', namespace: $1}}}"
+      destination: {server: 'https://kubernetes.default.svc', namespace: ${3:-$1}}}}"
 }
 flux_applies() {
     echo "{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {namespace: flux-system, name: $1},
-      spec: {sourceRef: {kind: GitRepository, name: $(basename "$url" .git)}, path: $2, interval: 1m, prune: true, targetNamespace: $1}}"
+      spec: {sourceRef: {kind: GitRepository, name: $(basename "$url" .git)}, path: $2, interval: 1m, prune: true, targetNamespace: ${3:-$1}}}"
 }

@@ -7,7 +7,7 @@ web=$REGISTRY/$project/web
 
 step() { echo "== $SECONDS s: $*"; }
 answer() { curl -sf -m 3 "http://$(kubectl -n "$project-$1" get service web -o 'jsonpath={.spec.clusterIP}')"; }
-conditions() { kubectl -n "$project-$1-stage" get stage "$1" -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}'; }
+conditions() { kubectl -n "$project-$1-stage" get stage "${2:-$1}" -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}'; }
 in_git() { api GET "repos/team/$project/raw/$1/${versions:-kustomization.yaml}"; }
 serves() { await "^$2\$" answer "$1"; in_git "$1" | grep -iq "tag: $2 # stays"; await '^Serving=True InPlace' conditions "$1"; }
 waiting() { konfidence status | grep -oP 'konfidence approve \K\S+' | sort -V | tail -n 1; }

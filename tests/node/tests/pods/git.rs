@@ -22,19 +22,29 @@ const VERDICTS: [&str; 8] = [
     "flux-pods values crash",
 ];
 
+/// A project with a whole repository, and its steps after the set-up. Each runs with both appliers.
+const REPOSITORIES: [(&str, &str); 3] = [
+    ("commits", "doctor admission:cart good:web bad:search hotfix:web branch_build:cart"),
+    ("requests", "revert:cart amended:web cut_link:search"),
+    ("token", "expired_token:cart"),
+];
+
 /// Returns Argo CD and Gitea.
 pub(crate) fn programs() -> (Programs, PathBuf) {
     (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23
+/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38
 #[test]
 #[ignore = "runs on a node"]
 fn teams_promote_through_their_repositories() {
     let node = PathBuf::from(env::var("KONFIDENCE_NODE").unwrap());
     let (argocd, gitea) = programs();
     let _argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
-    run(&format!("tests/node/git/host.sh {}; tests/node/git/install.sh $KONFIDENCE_GIT_FILES", gitea.display()));
+    run(&format!("tests/node/git/host.sh {}; tests/node/git/second-cluster.sh server flux argocd", gitea.display()));
+    run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES --no-registry");
+    whole_repositories_are_promoted_across_clusters();
+    run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES");
     thread::scope(|scope| {
         for script in ["releases.sh argocd", "releases.sh flux", "impact.sh; tests/node/git/apps.sh"] {
             scope.spawn(move || run(&format!("tests/node/git/{script}")));
@@ -45,6 +55,17 @@ fn teams_promote_through_their_repositories() {
     thread::scope(|scope| {
         for arguments in VERDICTS {
             scope.spawn(move || run(&format!("tests/node/git/verdicts.sh {arguments}")));
+        }
+    });
+}
+
+fn whole_repositories_are_promoted_across_clusters() {
+    thread::scope(|scope| {
+        for applier in ["argocd", "flux"] {
+            for (name, steps) in REPOSITORIES {
+                let arguments = format!("{applier}-{name} {applier} deploy onboard {steps} remove");
+                scope.spawn(move || run(&format!("tests/node/git/repository.sh {arguments}")));
+            }
         }
     });
 }
