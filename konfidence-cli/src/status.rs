@@ -290,7 +290,8 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, g
         _ => Some(&*wait.text),
     });
     let texts = if waits.is_empty() { format!("is {state}") } else { texts.collect::<Vec<_>>().join(", and ") };
-    let is_down = unready.is_some_and(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str())
+    let is_down = unready
+        .is_some_and(|ready| ready.status == "False" && ready.reason == StageReason::ActiveVectorNotReady.as_str())
         && source.is_some_and(|stage| stage.vector.as_ref() == Some(vector))
         && !has("SourceNotActive");
     let texts = if is_down { format!("is down in {} now, and {texts}", name(&flow.source)) } else { texts };

@@ -70,3 +70,36 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
     bash("kubectl -n shop-prod-stage wait stage/prod --for=condition=ChangedByHand --timeout=10m").ok();
     assert_eq!(bash("konfidence status -n shop").stdout.matches("another writer").count(), 1);
 }
+
+const TRIAL: &str = r#"
+git config --global user.name shop; git config --global user.email shop@example.com
+git init -q --bare -b main remote; git init -q -b main team; cd team; git remote add origin "$HOME/remote"
+mkdir dev prod; echo 'image: {tag: v1}' | tee {dev,prod}/{cart,old,web}.yaml
+git add .; git commit -qm begin; git push -qu origin main; git checkout -qb unpushed
+konfidence init '{stage}/{app}.yaml'; grep 'branch: main' konfidence.yaml
+konfidence try --console off &>~/log & trap 'kill %1' EXIT
+until grep -q ^ready ~/log; do kill -0 %1; sleep 0.3; done
+eval "$(grep -E '^  (cd|export) ' ~/log)"
+sed -i s/v1/v2/ dev/cart.yaml; echo '[' >dev/web.yaml; git mv dev/{old,new}.yaml; git rm -q prod/old.yaml
+git commit -qam edits; git push -q
+until konfidence approve cart-to-prod-2 --wait; do ((SECONDS < 600)); sleep 1; done
+git pull -q; grep v2 prod/cart.yaml
+konfidence status |& grep 'gone from the files: dev/old, prod/old;'
+konfidence doctor |& grep 'new in the files: dev/new;'
+konfidence setup --yes; konfidence get configs | grep old-to-prod
+konfidence setup --yes --prune
+echo "left:" $(konfidence get configs -o name | sed 's,.*/,,') $(git -C ~/remote rev-list --all --count)"#;
+
+/// V28
+#[test]
+fn a_trial_spares_the_remote_and_only_prune_removes_an_app() {
+    if !tools::has(&["git"], "a trial of apps") {
+        return;
+    }
+    let home = tempfile::tempdir().expect("a folder");
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
+    let mut shell = std::process::Command::new("bash");
+    shell.args(["-exc", TRIAL]).current_dir(&home).env_clear().env("HOME", home.path());
+    let printed = run(shell.env("PATH", format!("{}:{}", programs.display(), tools::path().display()))).ok();
+    assert!(printed.ends_with("left: cart-to-dev cart-to-prod new-to-dev web-to-dev web-to-prod 1\n"), "{printed}");
+}

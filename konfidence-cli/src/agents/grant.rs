@@ -27,7 +27,7 @@ const OWN_CLUSTER: &str = "in-cluster";
 
 /// Let a project in git observe another cluster, in which nothing of Konfidence runs
 ///
-/// It creates a ServiceAccount there that may list and watch pods, workloads, Applications, HelmReleases and Kustomizations, but no
+/// It creates a ServiceAccount there that may list and watch pods, workloads, Applications, Helm releases and Kustomizations, but no
 /// Secrets, and stores a kubeconfig with its token for the controllers. --context names the cluster where Konfidence runs.
 ///
 /// Run it again with the same options to renew the token. Earlier tokens stay valid until they expire, or until you delete the
@@ -54,7 +54,7 @@ pub(super) struct Grant {
     #[arg(long, value_name = "DURATION", default_value = "8760h")]
     duration: GoDuration,
 
-    /// Also let the controllers patch Applications and HelmReleases there, to refresh them. The access is then no longer read-only
+    /// Also let the controllers patch Applications and Helm releases there, to refresh them. The access is then no longer read-only
     #[arg(long)]
     allow_refresh: bool,
 
@@ -125,7 +125,16 @@ impl Grant {
             return Ok(Grantee { project: project.clone(), namespace: DEFAULT_INSTALLATION.into(), secret });
         }
         let project = match git::apps::in_file(Path::new(FILE))? {
-            Some(apps) => Some(apps.project),
+            Some(apps) => {
+                let mut settings = apps.environments.iter().flat_map(|stage| &stage.target.app);
+                if !settings.any(|app| app.clusters.contains(&self.name)) {
+                    return Err(Failure::Usage(format!(
+                        "no stage in {FILE} has `cluster: {}`: add that first, or correct the name",
+                        self.name
+                    )));
+                }
+                Some(apps.project)
+            }
             None => git::project_in(Path::new(FILE))?,
         };
         let project = project.ok_or_else(|| {

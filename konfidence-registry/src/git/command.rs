@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 const MAX_OUTPUT: u64 = 4 << 20;
 const INHERITED: [&str; 6] = ["PATH", "https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY", "TMPDIR"];
 
-const CREDENTIALS: &str = "the host does not accept the credentials; give the Secret a token that may read and push";
+const CREDENTIALS: &str = "the host does not accept the credentials; give the Secret a token that may read and push, as `konfidence setup` does from KONFIDENCE_GIT_TOKEN";
 /// What git says about a request that has had no effect, and the remedy. It has no codes for these, and no rule depends on them.
 const REFUSALS: [(&str, &str); 8] = [
     ("Authentication failed", CREDENTIALS),

@@ -1,6 +1,7 @@
 //! Questions about a list of releases, which is newest first.
 
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::doubts::VERSIONS;
 use konfidence_types::Time;
 use konfidence_types::history::{Release, Totals};
 
@@ -14,7 +15,17 @@ fn deployed_at(release: &Release, all: &[Release]) -> Option<Timestamp> {
 }
 
 fn is_rolled_back(releases: &[Release], index: usize) -> bool {
-    index.checked_sub(1).is_some_and(|next| releases[next].rollback)
+    // The pull request of an app's next vector may be open when its present one is rolled back (V35).
+    let is_unmerged = |it: &Release| {
+        it.vector.starts_with(VERSIONS) && it.served_at.is_none() && it.failed_at.is_none() && !it.rollback
+    };
+    let own = &releases[index];
+    let next = releases[..index].iter().rfind(|later| !is_unmerged(later)).filter(|next| next.rollback);
+    let has_left = |rollback: &Release| !rollback.previous.is_empty() && rollback.previous != own.vector;
+    match index.checked_sub(1).filter(|next| releases[*next].rollback) {
+        Some(next) => !is_unmerged(own) || !has_left(&releases[next]),
+        None => next.is_some_and(|rollback| rollback.previous == own.vector),
+    }
 }
 
 /// Returns the release that had the traffic at `time`, if the history knows that (H6).

@@ -141,7 +141,11 @@ fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) 
     } else {
         let ready = condition(&stage.status.as_ref()?.conditions, READY).filter(|_| stage.spec.vector == *vector);
         let down = ready.filter(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str())?;
-        format!("this vector is down in {name} now: {}", down.message)
+        format!(
+            "this vector {} in {name} now: {}",
+            if down.status == "False" { "is down" } else { "cannot be seen" },
+            down.message
+        )
     };
     Some(Risk { statement, names: Vec::from_iter(is_through_git.then(|| version.into())), is_hotfix: false })
 }

@@ -92,7 +92,7 @@ fn v26_v27_v28_each_mistake_gets_its_cause() {
     let file = |more: &str| {
         format!(
             "{{project: shop, git: {{url: '{URL}'}}, stages: [dev, qa, prod],
-            apps: [{{fields: [{{file: '*/{{app}}/{{stage}}', path: '**.tag'}}], argocd: 'cd/{{app}}'}}{more}]}}"
+            apps: [{{fields: [{{file: '*/{{app}}/{{stage}}', path: '**.tag'}}], argocd: 'cd/{{app}}', except: wbe}}{more}]}}"
         )
     };
     let good = ("a/web/STAGE", "tag: vTAG");
@@ -107,6 +107,9 @@ fn v26_v27_v28_each_mistake_gets_its_cause() {
         ("", &[("web/STAGE", "tag: v1")], "refused: */{app}/{stage} matches no file"),
         ("", &[("a/web/STAGE", "version: v1")], "refused: `**.tag` matches no version"),
         ("", &[good, ("b/web/STAGE", "tag: v1")], "refused: a/web and b/web both give the name web"),
+        ("", &[good], "qa has no version of its own for web"),
+        ("", &[good], "`except` has wbe"),
+        ("", &[good, ("a/cart/dev", "{a: &t v1, tag: *t}")], "this is an alias"),
         (second, &[good], "refused: dev/copy and dev/web both have the field"),
         ("", &[good, ("a/cart", "")], "cart is left out: a/cart is a symbolic link"),
         ("", &[good, ("a/My_App/dev", "tag: v1")], "My_App is left out: the name"),

@@ -68,14 +68,14 @@ async fn look(cluster: &Cluster, expansion: &Expansion<'_>, secret: &Secret, see
 
 fn some_of(names: &[String]) -> String {
     match names.split_at_checked(MAX_NAMED) {
-        Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
+        Some((first, more @ [_, ..])) => format!("{} and {} more", first.join(", "), more.len()),
         _ => names.join(", "),
     }
 }
 
 /// Returns a sentence about each sort of difference between the files and the cluster.
 fn differences(changes: &Changes) -> Vec<String> {
-    let gone = Vec::from_iter(changes.gone.keys().cloned());
+    let gone = changes.gone.keys().cloned().collect::<Vec<_>>();
     let sorts = [
         ("new in", &changes.new, "setup"),
         ("changed in", &changes.changed, "setup"),

@@ -46,7 +46,9 @@ impl<'a> Plan<'a> {
         summary.extend(examination.findings.into_iter().filter_map(Result::err).map(|why| format!("warning: {why}")));
         let mut common = vec![json!(secret)];
         common.extend(expansion.common_objects(&changes, !options.hides_pods));
-        common.extend(options.allows_refresh.then(|| expansion.optional_grants()).unwrap_or_default());
+        if options.allows_refresh {
+            common.extend(expansion.optional_grants());
+        }
         Ok(Self { cluster, expansion, changes, common, prunes: options.prunes, summary })
     }
 
@@ -68,7 +70,7 @@ impl<'a> Plan<'a> {
 fn summary(expansion: &Expansion<'_>, changes: &Changes, options: Options<'_>) -> Vec<String> {
     let mut lines: Vec<_> = super::table(expansion).lines().map(str::to_owned).collect();
     lines.extend(expansion.remarks.iter().map(|remark| format!("note: {remark}")));
-    let gone = Vec::from_iter(changes.gone.keys().cloned()).join(", ");
+    let gone = changes.gone.keys().cloned().collect::<Vec<_>>().join(", ");
     let removal = if options.prunes { "it removes" } else { "only --prune removes what the files no longer have:" };
     let deeds = [("it adds", some_of(&changes.new)), ("it changes", some_of(&changes.changed)), (removal, gone)];
     lines.extend(deeds.iter().filter(|(_, names)| !names.is_empty()).map(|(deed, names)| format!("{deed} {names}")));

@@ -132,6 +132,7 @@ impl Trial {
 
     /// Sets the project up, and says how to go on.
     pub(crate) async fn begin(&self, embedded: &Embedded) -> Result<(), Failure> {
+        complain("setting the apps up in a private clone");
         let (table, remarks) = self.set_up(embedded).await?;
         data(table)?;
         remarks.iter().map(|remark| format!("note: {remark}")).for_each(complain);

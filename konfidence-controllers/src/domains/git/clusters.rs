@@ -183,7 +183,7 @@ async fn follow_kind(client: &Client, resource: ApiResource, cache: &ClusterCach
             Ok(Event::InitDone) => cache.listed(kind, &std::mem::take(&mut listed)),
             Ok(Event::Apply(object)) => cache.put(kind, json!(object)),
             Ok(Event::Delete(object)) => {
-                cache.remove(kind, &object.namespace().unwrap_or_default(), &object.name_any())
+                cache.remove(kind, &object.namespace().unwrap_or_default(), &object.name_any());
             }
             Err(error) => match status_code(&error) {
                 Some(401) => return ProbeError::Unauthorized,

@@ -18,6 +18,7 @@ use crate::arguments::namespace_name;
 pub(super) const ENTRY: Entry = Entry::new::<Flags>("git", "Releases vectors by commits that Argo CD or Flux applies");
 
 #[derive(clap::Args, Debug, Default)]
+#[expect(clippy::struct_field_names, reason = "they are the names of the flags")]
 struct Flags {
     /// Git: namespace of the Secrets with credentials [default: that of the controllers, else konfidence-system]
     #[arg(long, env = "KONFIDENCE_GIT_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]

@@ -83,7 +83,7 @@ pub(super) fn tell_stage(view: &View, app: &App, now: Timestamp) -> Option<Step<
             || app.source.entry(&vector).is_some_and(|entry| entry.has_skipped_gates);
         in_git.enter(Entry { vector, is_adopted, has_skipped_gates, withdrawal: None });
     }
-    let amended = record.pending.as_ref().filter(|pending| pending.release.is_amended);
+    let amended = record.pending.as_ref().filter(|pending| pending.release.is_amended && !pending.release.goes_back);
     in_git.amended = amended.and_then(|pending| pending.release.link.clone());
     in_git.is_remote = clusters_of(&view.target) != [OWN_CLUSTER];
     in_git.observed_since = app.lost.is_empty().then(|| in_git.observed_since.unwrap_or(to_the_second(now)));

@@ -90,9 +90,9 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
 fn risk_of_app(view: &View, goal: &Goal<'_>, resume: &str) -> Option<Verdict> {
     let app = view.app.as_ref()?;
     let vector = &goal.placed.vector;
-    if goal.cause == Cause::Failure && app.in_git.is_behind_adoption(vector) {
+    if goal.cause == Cause::Failure && (app.in_git.is_behind_adoption(vector) || app.in_git.has_withdrawn(vector)) {
         let message = format!(
-            "a revert to {vector} would undo a commit of another writer; commit a correction, or go on with {resume}"
+            "a revert to {vector} would undo a commit of another writer or a rollback; commit a correction, or go on with {resume}"
         );
         return Some((ReturnFailed, message));
     }

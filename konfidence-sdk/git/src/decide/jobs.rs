@@ -34,8 +34,13 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
         pending: record.pending.clone(),
         wanted: view.app.as_ref().and(record.pending.as_ref()).map(|_| view.wanted.id.clone()),
         are_gates_open: record.pending.as_ref().is_none_or(|Pending { release, .. }| {
-            // The allowance is about the newer vector that waits behind an amended pull request.
-            let id = if release.is_amended && !release.goes_back { &view.wanted.id } else { &release.id };
+            // The allowance is about the newer vector that waits behind this pull request.
+            let id = if view.app.is_some() && !view.is_active(&release.id) && (release.is_amended || release.goes_back)
+            {
+                &view.wanted.id
+            } else {
+                &release.id
+            };
             goal::are_gates_open(view, id, now) && (release.goes_back || view.loss().is_none())
         }),
     }
@@ -132,6 +137,15 @@ fn is_superseded(view: &View, release: &Release, commit: &str) -> bool {
     values.is_some_and(|values| !crate::fields::differing(&view.target.fields, values, &release.values).is_empty())
 }
 
+/// Asks each Application for a refresh. By itself, Argo CD reads git every three minutes.
+pub(super) fn refreshes(view: &View) -> Vec<Step<GitReleases>> {
+    let refresh = json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}});
+    let applications = view.observed.iter().filter(|object| object.name.kind == Kind::Application);
+    applications
+        .filter_map(|object| Some(nudge(view, object, &Application(object.body.clone()?), refresh.clone())))
+        .collect()
+}
+
 /// Returns the requests to Argo CD and Flux that follow the write of `next` (V16).
 pub(super) fn nudges(view: &View, next: &Record) -> Vec<Step<GitReleases>> {
     let Some(release) = &next.committed else { return Vec::new() };
@@ -139,12 +153,7 @@ pub(super) fn nudges(view: &View, next: &Record) -> Vec<Step<GitReleases>> {
     if last.map_or(!release.is_adopted, |last| last.id != release.id || last.commit != release.commit)
         && release.link.is_some()
     {
-        // By itself, Argo CD reads git every three minutes.
-        let refresh = json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}});
-        let applications = view.observed.iter().filter(|object| object.name.kind == Kind::Application);
-        return applications
-            .filter_map(|object| Some(nudge(view, object, &Application(object.body.clone()?), refresh.clone())))
-            .collect();
+        return refreshes(view);
     }
     let nudged = release.timers.nudged.filter(|_| last.is_none_or(|last| last.timers.nudged != release.timers.nudged));
     let steps = stuck_objects(view, release).filter_map(|object| {

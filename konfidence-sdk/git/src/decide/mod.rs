@@ -43,7 +43,7 @@ use serde_json::{Value, json};
 pub(crate) use self::release::note_on_return;
 use crate::evidence::learning;
 use crate::load::View;
-use crate::record::Record;
+use crate::record::{Phase, Record};
 use crate::{Action, GitReleases, GitStore};
 
 /// How often git is read at rest.
@@ -79,6 +79,11 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
         }
         if let Some(step) = adoption::tell_stage(view, app, now).or_else(|| learn_images(view)) {
             plan.steps.extend([confirm(&*view.holder), step]);
+            // A cluster that was lost has missed the refresh after the commit.
+            let is_syncing = view.record.committed.as_ref().is_some_and(|release| release.phase == Phase::Syncing);
+            if is_syncing && app.in_git.observed_since.is_none() && app.lost.is_empty() {
+                plan.steps.extend(jobs::refreshes(view));
+            }
             return plan;
         }
     }

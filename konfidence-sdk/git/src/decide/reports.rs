@@ -1,6 +1,7 @@
 //! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
 use jiff::Timestamp;
+use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
 use konfidence_types::condition_type::READY;
@@ -16,6 +17,7 @@ use kube::ResourceExt;
 
 use super::watching::Watch;
 use super::{Obstacle, confirmed};
+use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::{Observed, Sight};
 use crate::record::{Aborted, Phase};
@@ -89,6 +91,14 @@ impl Findings<'_> {
 
     fn verdict(&self, id: &str) -> Verdict {
         let view = self.view;
+        // Unlike an outage of the host, this means that git has something else than the recorded versions.
+        let failure = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.as_ref().err());
+        if let Some(fault @ (Fault::NoFile(_) | Fault::NoValue { .. } | Fault::Line { .. })) = failure
+            && view.app.is_some()
+            && id == view.wanted.id
+        {
+            return (ChangedInGit, foreign(&fault.to_string()));
+        }
         if let Some(adoption) = view.record.edit.as_ref().and_then(|edit| edit.adoption.as_ref())
             && (view.is_active(id) || id == view.wanted.id)
         {

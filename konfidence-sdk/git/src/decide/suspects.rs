@@ -1,8 +1,11 @@
 //! The commits of other writers that a failure names (V23).
 
+use kube::ResourceExt;
+
 use super::message::VECTOR;
 use crate::LoggedCommit;
 use crate::exchange::Answer;
+use crate::glob;
 use crate::load::View;
 use crate::observe::{argocd, text};
 
@@ -19,12 +22,24 @@ pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
     let folders = sources.map(|source| text(&source["path"]).trim_start_matches("./")).filter(|path| !path.is_empty());
     let places: Vec<_> = folders.chain(view.target.fields.iter().map(|field| &*field.file)).collect();
     let others: Vec<_> = view.siblings.iter().filter_map(|it| it.target.as_ref()).flat_map(|it| &it.fields).collect();
+    let app = view.stage.name_any();
+    let patterns: Vec<_> = view
+        .target
+        .fields
+        .iter()
+        .chain(others.iter().copied())
+        .map(|field| field.file.replace(&app, glob::APP))
+        .collect();
+    let is_of_other_app = |file: &str| {
+        view.app.is_some()
+            && patterns.iter().filter_map(|pattern| glob::find(pattern, file)?.app).any(|other| other != app)
+    };
     // A file is the likelier cause the more folders it shares with what this stage deploys.
     let nearness = |file: &String| {
         let shared =
             |place: &&str| place.split('/').zip(file.split('/')).take_while(|(one, other)| one == other).count();
         let is_of_other_stage = !places.contains(&&**file) && others.iter().any(|field| field.file == *file);
-        (!is_of_other_stage).then(|| places.iter().map(shared).max())
+        (!is_of_other_stage && !is_of_other_app(file)).then(|| places.iter().map(shared).max())
     };
     // A squash may keep only the title, and appends the number of the pull request.
     let link = view.record.committed.as_ref().and_then(|release| release.link.as_ref());

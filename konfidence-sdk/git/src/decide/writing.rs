@@ -61,7 +61,7 @@ fn is_only_overtaken(view: &View, release: &Release) -> bool {
         && release.phase == Phase::Proposing
         && release.id != view.wanted.id
         && !goal::goes_back(view, &view.wanted.id)
-        && !has_failure
+        && (release.goes_back || !has_failure)
 }
 
 /// Returns what has happened to a pending release. Only values show an arrival, because a squash changes authors and hashes.
@@ -85,7 +85,7 @@ fn event(view: &View, release: &Release, goal: Option<&Goal<'_>>, answer: Option
         (state == Some(Conflicting) && !release.is_amended) || !agree(view, &answer.values, &release.replaced);
     // Nothing aborts a revert, so one whose pull request cannot be reopened gets another.
     let is_lost_revert = view.is_active(&release.id) && answer.proposal.as_ref().is_some_and(|it| it.is_deleted);
-    let is_kept = is_wanted || (may_stay && stays_open && release.is_amended);
+    let is_kept = is_wanted || (may_stay && stays_open && (release.is_amended || release.goes_back));
     (!is_kept || is_outdated || is_lost_revert).then_some(Event::Unwanted)
 }
 

@@ -205,6 +205,11 @@ fn lacking(case: &Case<'_>, component: &Component<'_>, object: &Observed, other:
             let predicate = format!("has last run with {old}, and Argo CD does not sync for a hook alone; run {sync}");
             Row::applier(State::Waiting, format!("the hook {}", other.subject), &predicate)
         }
+        _ if component.version.tag.parse::<f64>().is_ok_and(|number| split(other.image).1.parse() == Ok(number)) => {
+            let predicate =
+                format!("has {old}, because YAML reads {} as a number; put it in quotes", component.version.tag);
+            Row::workload(State::Old, &other.subject, &predicate)
+        }
         Kind::HelmRelease if !case.has_new_attempt(object) => super::flux::awaits_values(object, component),
         _ => {
             let predicate =

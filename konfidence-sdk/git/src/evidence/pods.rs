@@ -65,14 +65,18 @@ pub(super) fn row(case: &Case<'_>, workload: &Workload) -> Option<Row> {
             baseline.templates.contains(&pod.template) && !baseline.proven_templates.contains(&pod.template);
         let is_replaced = (is_ours || is_unproven) && !is_shared && workload.progress != Progress::Done;
         let is_leftover = !is_own && (is_job || is_replaced);
-        (!is_leftover).then(|| Row::workload(Unhealthy, name, &format!("{says}; {}", other_cause(is_own))))
+        (!is_leftover).then(|| {
+            Row::workload(Unhealthy, name, &format!("{says}; {}", other_cause(is_own, case.release.is_adopted)))
+        })
     });
     rows.max_by_key(|row| row.state).or_else(|| rollout(case, workload, is_ours && !is_shared))
 }
 
-fn other_cause(is_own_pod: bool) -> &'static str {
+fn other_cause(is_own_pod: bool, is_adopted: bool) -> &'static str {
     if is_own_pod {
         "the previous version fails too, so fix what both need"
+    } else if is_adopted {
+        "no adopted version is seen in that pod; if a tag is a number, check that it has quotes"
     } else {
         "this release has not changed that pod"
     }

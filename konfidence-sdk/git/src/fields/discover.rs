@@ -168,7 +168,7 @@ impl Search<'_> {
         let has_registry = value.split_once('/').is_some_and(|(host, _)| host.contains('.') && !host.starts_with('.'));
         match key {
             "version" | "targetRevision" if let Some(chart) = chart_in(map) => {
-                self.add(path, chart, oci_chart_in(map).as_deref(), "{version}")
+                self.add(path, chart, oci_chart_in(map).as_deref(), "{version}");
             }
             "version" if path == "spec.chart.spec.version" => self.add(path, owner, None, "{version}"),
             "tag" | "newTag" | "imageTag" | "image_tag" | "digest" => {

@@ -60,7 +60,11 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
         return Err(refusal("this is an alias; name the value with its anchor"));
     }
     let mismatch = || {
-        refusal(&format!("`{name}` does not have the form {}; correct it, or the field's `value`", form::text(field)))
+        refusal(&format!(
+            "`{name}` does not have the form {}, but is {:.120}; correct it, or the field's `value`, and run `konfidence setup`",
+            form::text(field),
+            format!("{value:?}")
+        ))
     };
     let part = Form::of(field)?.find(value).ok_or_else(mismatch)?;
     place.is_bare &= part.len() == value.len();

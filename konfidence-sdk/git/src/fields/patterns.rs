@@ -75,6 +75,8 @@ impl Search<'_> {
     fn walk(&mut self, parent: &Node, node: &Node, path: &str, segments: &[Segment]) {
         match (segments, &node.content) {
             ([], Content::Scalar(value, _)) => self.add(parent, path, value),
+            // Reading the field then names the alias.
+            ([], Content::Alias) => self.add(parent, path, "alias:alias"),
             ([], _) => node.items().iter().filter_map(Node::text).for_each(|value| self.add(node, path, value)),
             (_, Content::Scalar(text, ScalarStyle::Literal)) => {
                 located::parse(text)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::stages::recorded_namespace;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig};
@@ -79,8 +80,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         for stage in &expansion.stages {
             let key = Key::<Stage>::new(&stage.environment.namespace, &stage.app);
             let mut seconds = 0..ADOPTION_WAIT;
-            while entry.store.get_live(&key).await?.is_none_or(|stored| stored.spec.vector.is_empty()) {
-                let remedy = "`konfidence status` says why; check that the controllers run the domain git, and reach the repository";
+            while let Some(empty) = entry.store.get_live(&key).await?.filter(|stored| stored.spec.vector.is_empty()) {
+                let remedy = InGit::of(&*empty).fault.unwrap_or("check that the controllers run the domain git".into());
                 seconds
                     .next()
                     .ok_or_else(|| PushesError::TimedOut(format!("{stage} has not adopted what git has: {remedy}")))?;

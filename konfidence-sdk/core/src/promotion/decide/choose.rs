@@ -69,7 +69,7 @@ impl Deciding<'_> {
         match snapshot.target_stage(&next.stored.spec.target) {
             Err(missing) => self.block(index, &missing),
             Ok(stage) if self.is_cleared_to_start(next, stage) && amended_request(next, stage).is_none() => {
-                self.start(index, stage)
+                self.start(index, stage);
             }
             Ok(_) => {}
         }

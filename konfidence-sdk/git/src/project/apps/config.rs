@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::access;
 use crate::fault::Fault;
 use crate::fields::{Form, path};
-use crate::glob::{APP, MAX_WILDCARDS};
+use crate::glob::{self, APP, MAX_WILDCARDS};
 use crate::observe::Name;
 use crate::project::Project;
 use crate::project::config::{Names, Repository, require_name};
@@ -143,7 +143,9 @@ pub struct Environment {
 
 pub(in crate::project) fn has_apps(text: &str) -> bool {
     match located::parse(text.trim_start_matches('\u{feff}')) {
-        Ok(documents) => documents.first().is_some_and(|document| document.get("apps").is_some()),
+        Ok(documents) => documents
+            .first()
+            .is_some_and(|document| document.get("apps").or(document.get("git").and(document.get("app"))).is_some()),
         Err(_) => text.lines().any(|line| line.starts_with("apps:")),
     }
 }
@@ -195,6 +197,10 @@ impl AppsEntry {
         fill(field.file.trim_start_matches("./"), self.name.as_deref().unwrap_or(APP), stage)
     }
 
+    pub(super) fn excludes(&self, app: &str) -> bool {
+        self.except.iter().any(|name| glob::fits(name, app))
+    }
+
     pub(super) fn observed(&self, app: &str, stage: &str) -> Vec<String> {
         let own = self.names.get(&format!("{stage}/{app}")).or(self.names.get(app));
         let objects =
@@ -214,7 +220,8 @@ impl AppsEntry {
             field.check(self.name.is_some()).map_err(|why| Mistake::new(format!("{place}.fields[{index}]"), why))?;
         }
         for object in [&self.argocd, &self.flux].into_iter().chain(self.names.values()).flat_map(|objects| &objects.0) {
-            let remedy = "write NAMESPACE/NAME for an Application, or KIND/NAMESPACE/NAME with HelmRelease, Kustomization, Deployment or StatefulSet";
+            let remedy = "write NAMESPACE/NAME for an Application, or KIND/NAMESPACE/NAME with HelmRelease, Kustomization, Deployment or StatefulSet, \
+                          and no other placeholder than {app} and {stage}";
             Name::parse(&fill(&with_kind(object), "app", "stage"))
                 .map_err(|_| Mistake::new(place, format!("{object:?} cannot be observed; {remedy}")))?;
         }
@@ -259,8 +266,10 @@ impl File {
 impl Apps {
     /// Reads the text of a `konfidence.yaml`. `None`: it has no key `apps`.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
-        has_apps(text)
-            .then(|| Self::new(document::parse(text).map_err(|it| it.to_string())?).map_err(|it| it.in_text(text)))
+        let hint = if located::parse(text).is_err() { "; a text with `*` or `{` needs quotes" } else { "" };
+        has_apps(text).then(|| {
+            Self::new(document::parse(text).map_err(|it| format!("{it}{hint}"))?).map_err(|it| it.in_text(text))
+        })
     }
 
     /// Returns the JSON schema of such a file.

@@ -104,7 +104,7 @@ impl Apps {
         }
         expansion.require_own_fields()?;
         expansion.mark_shared();
-        expansion.remark_on_unused();
+        expansion.remarks.extend(super::omissions::of(&expansion, &trees));
         Ok(expansion)
     }
 
@@ -122,7 +122,7 @@ impl Apps {
             let pattern = entry.files_of(field, &stage.name);
             let app_of = |pattern: &str, path: &str| {
                 let app = glob::find(pattern, path)?.app.or(entry.name.as_deref())?;
-                (!entry.except.iter().any(|name| glob::fits(name, app))).then(|| app.to_owned())
+                (!entry.excludes(app)).then(|| app.to_owned())
             };
             for (path, why) in &tree.unreadable {
                 // A link may also stand for a folder on the way to the files.
@@ -301,20 +301,6 @@ impl Expansion<'_> {
             }
         }
         self.stages.retain(|stage| !self.faulty.contains(&stage.app));
-    }
-
-    /// Names the stages and the entries of `names` that have no effect, as after a typing mistake.
-    fn remark_on_unused(&mut self) {
-        let known: BTreeSet<_> = self.stages.iter().flat_map(|stage| [stage.to_string(), stage.app.clone()]).collect();
-        let is_known = |name: &&String| known.contains(*name) || name.split('/').any(|app| self.faulty.contains(app));
-        let names = self.apps.entries.iter().flat_map(|entry| entry.names.keys()).filter(|name| !is_known(name));
-        self.remarks.extend(names.map(|name| format!("`names` has {name}, which is no app; write APP or STAGE/APP")));
-        let empty = self
-            .apps
-            .environments
-            .iter()
-            .filter(|it| self.stages.iter().all(|stage| stage.environment.name != it.name));
-        self.remarks.extend(empty.map(|stage| format!("no app has the stage {}; check its name", stage.name)));
     }
 
     /// Returns a row for each component, with its version in each stage.

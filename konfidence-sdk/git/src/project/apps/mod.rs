@@ -5,6 +5,7 @@
 //! | `config` | the file |
 //! | `tree` | the files of a branch that its patterns match |
 //! | `expansion`, `pairing` | the apps in those files, and which of their fields move together |
+//! | `omissions` | remarks on what looks like a typing mistake |
 //! | `objects` | what `setup` applies, and how that differs from the cluster |
 //! | `examination` | whether each cluster shows each app's present version |
 //! | `proposal` | the file that `init` writes, and its form for a trial |
@@ -13,6 +14,7 @@ mod config;
 mod examination;
 mod expansion;
 mod objects;
+mod omissions;
 mod pairing;
 mod proposal;
 mod tree;

@@ -141,7 +141,14 @@ fn names_for(app: &str, group: &[Found]) -> Vec<String> {
     let named = group.iter().map(|found| found.field.component.clone());
     let usual = named.chain([first.owner()]).find(|name| !name.is_empty()).unwrap_or(app.into());
     let document = first.field.document.as_deref().and_then(|title| title.rsplit('/').next()).unwrap_or_default();
-    vec![usual, first.origin().unwrap_or_default(), first.owner(), plain_name(document), plain_name(&first.subfolder)]
+    vec![
+        usual,
+        first.origin().unwrap_or_default(),
+        first.owner(),
+        plain_name(document),
+        plain_name(&first.subfolder),
+        plain_name(first.field.path.as_deref().unwrap_or_default()),
+    ]
 }
 
 /// Returns why the fields of `group` cannot be promoted as the component `name`.

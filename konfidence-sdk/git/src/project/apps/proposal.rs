@@ -82,7 +82,7 @@ fn entry_lines(file: &str, apps: &[(String, &Folder<'_>)]) -> Vec<String> {
         match patterns.first().filter(|_| patterns.len() == 1 && others.len() == folder.objects.len()) {
             Some(pattern) => names.push(format!("    {}: {}", scalar(app), list(pattern))),
             None => {
-                names.extend(others.iter().map(|(stage, objects)| format!("    {stage}/{app}: {}", list(*objects))))
+                names.extend(others.iter().map(|(stage, objects)| format!("    {stage}/{app}: {}", list(*objects))));
             }
         }
     }
@@ -141,7 +141,7 @@ pub fn propose(
         .split_once(APP)
         .filter(|_| pattern.contains(STAGE) && pattern.matches('*').count() <= glob::MAX_WILDCARDS)
         .ok_or(
-            "the pattern needs {app} and {stage}, and at most eight stars, as in 'apps/{app}/values-{stage}.yaml'",
+            "the pattern needs {app} and {stage}, and at most eight stars, as in 'apps/{app}/values-{stage}.yaml'; for a single app, write an entry with a `name` by hand",
         )?;
     let all = survey(pattern, stages, tree)?;
     // A name that two folders give, or that Kubernetes refuses, gets an entry of its own.

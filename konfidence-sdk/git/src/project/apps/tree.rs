@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Apps;
+use super::config::AppsEntry;
 use crate::{Credentials, Files, Git, GitError, Remote, glob};
 
 /// Maximum number of Stages in one project.
@@ -32,17 +33,18 @@ impl Tree {
 }
 
 impl Apps {
-    /// Returns whether a pattern of any stage matches `path`.
+    /// Returns whether a pattern of any stage matches `path`, also for an app of `except`.
     pub fn matches(&self, path: &str) -> bool {
         self.stages_of(path).next().is_some()
     }
 
-    fn stages_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    /// Returns each entry, app and stage whose pattern matches `path`.
+    pub(super) fn stages_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a AppsEntry, &'a str, &'a str)> {
         let fields = self.entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
         fields.flat_map(move |(entry, field)| {
             self.environments.iter().filter_map(move |stage| {
                 let app = glob::find(&entry.files_of(field, &stage.name), path)?.app.or(entry.name.as_deref())?;
-                (!entry.except.iter().any(|name| glob::fits(name, app))).then_some((app, &*stage.name))
+                Some((entry, app, &*stage.name))
             })
         })
     }
@@ -51,7 +53,9 @@ impl Apps {
     pub(super) fn require_few<'a>(&self, paths: impl Iterator<Item = &'a String>) -> Result<(), String> {
         let mut stages = BTreeSet::new();
         for path in paths {
-            stages.extend(self.stages_of(path));
+            stages.extend(
+                self.stages_of(path).filter(|(entry, app, _)| !entry.excludes(app)).map(|(_, app, stage)| (app, stage)),
+            );
         }
         if stages.len() <= MAX_STAGES {
             return Ok(());

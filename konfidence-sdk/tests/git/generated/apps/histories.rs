@@ -43,7 +43,7 @@ impl History {
             "bot" => self.commit(&format!("dev/{app}"), &tag, true),
             "hotfix" => self.commit(&place, &tag, true),
             "revert" if let [.., before, _] = &self.had[&place].clone()[..] => {
-                self.commit(&place, before, place.starts_with("dev"))
+                self.commit(&place, before, place.starts_with("dev"));
             }
             "approve" if self.fleet.approve(&place) => _ = self.protected.remove(&place),
             "rollback" if self.fleet.roll_back(&place).is_some() => _ = self.protected.remove(&place),

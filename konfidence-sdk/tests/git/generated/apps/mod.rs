@@ -22,7 +22,7 @@ use konfidence_sdk::landscape::{self, Landscapes};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::project::{Project, Request};
 use konfidence_sdk::promotion::{Phase, Promotions};
-use konfidence_sdk::store::{Key, MemoryStore, Namespace, ObjectStore, Query};
+use konfidence_sdk::store::{Key, MemoryStore, Namespace, ObjectStore, Query, RecordingStore};
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
@@ -35,6 +35,8 @@ const STAGES: [&str; 3] = ["dev", "staging", "prod"];
 /// A place is `STAGE/APP`, which is also the name of its file.
 struct Fleet {
     store: MemoryStore,
+    /// The same, with the requests of the domain `git`.
+    recorded: RecordingStore<MemoryStore>,
     clock: Arc<ManualClock>,
     host: Arc<Host>,
     caches: Arc<Caches>,
@@ -58,7 +60,18 @@ impl Fleet {
         let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
         let store = MemoryStore::with_clock(clock.clone());
         let (host, caches, lost, paused, controllers) = Default::default();
-        let mut fleet = Self { store, clock, host, caches, apps, shares, lost, paused, controllers };
+        let mut fleet = Self {
+            recorded: RecordingStore::new(store.clone()),
+            store,
+            clock,
+            host,
+            caches,
+            apps,
+            shares,
+            lost,
+            paused,
+            controllers,
+        };
         fleet.places().iter().for_each(|place| fleet.commit(place, "1-ok"));
         let name = if shares { "all" } else { "{app}" };
         let file = format!(
@@ -117,7 +130,7 @@ impl Fleet {
             .with_clusters(self.caches.clone());
         self.controllers = vec![
             self.controller(Landscapes::over(store(), landscape::Settings::default())),
-            self.controller(git.over(store())),
+            self.controller(git.over(self.recorded.clone())),
             self.controller(Promotions::over(store())),
             self.controller(Policies::over(store())),
             self.controller(Delivery::over(store(), delivery::Settings::default())),

@@ -112,6 +112,21 @@ fn v35_added_configuration_is_kept_but_holds_no_rollback() {
 }
 
 #[test]
+fn v35_a_rollback_leaves_what_git_has_and_not_the_open_request() {
+    let mut fleet = cart("from: dev, pullRequest: true");
+    fleet.release("dev/cart", "2-ok");
+    fleet.host.squash(&fleet.host.open_request().unwrap(), "prod/cart");
+    fleet.wait(40);
+    fleet.release("dev/cart", "3-ok");
+    fleet.roll_back("prod/cart").unwrap();
+    fleet.wait(20);
+    let histories = block_on(fleet.store.list(&Query::<StageHistory>::all())).unwrap().items;
+    let releases =
+        histories.iter().map(|history| &history.spec.releases).find(|releases| releases[0].rollback).unwrap();
+    assert_eq!([1, 2].map(|index| konfidence_sdk::history::outcome(releases, index)), ["Promoted", "RolledBack"]);
+}
+
+#[test]
 fn v29_v38_a_lost_cluster_restarts_the_soak_of_the_same_app() {
     let mut fleet = cart("approval: false");
     fleet.policy("prod", json!({"gates": [{"name": "soak", "servedIn": [{"landscape": "staging", "for": "2m"}]}]}));
@@ -173,4 +188,38 @@ fn v39_a_check_of_a_service_is_refused_for_another_cluster() {
     assert!(policies.contains("runs in another cluster"), "{policies}");
     fleet.release("dev/cart", "2-ok");
     fleet.expect("staging/cart", "1-ok", READY);
+}
+
+#[test]
+fn v36_at_rest_more_apps_send_no_more_requests() {
+    let [one, three] = [&["cart"][..], &["cart", "ledger", "web"]].map(|apps| {
+        let mut fleet = Fleet::new(apps, "", false);
+        fleet.wait(40);
+        fleet.recorded.take();
+        fleet.wait(60);
+        fleet.recorded.live_reads().len() + fleet.recorded.writes().len()
+    });
+    assert_eq!(one, three);
+}
+
+#[test]
+fn v35_a_newer_candidate_does_not_close_a_revert() {
+    let mut fleet = cart("from: dev, pullRequest: true");
+    fleet.release("dev/cart", "2-eu");
+    fleet.host.squash(&fleet.host.open_request().unwrap(), "prod/cart");
+    fleet.wait(150);
+    let revert = fleet.host.open_request().unwrap();
+    fleet.release("dev/cart", "3-ok");
+    assert_eq!(fleet.host.git.open_pull_requests(), [revert]);
+    fleet.host.decline();
+    fleet.wait(40);
+    fleet.host.squash(&fleet.host.open_request().unwrap(), "prod/cart");
+    assert_eq!(fleet.tag("prod/cart"), "3-ok");
+}
+
+#[test]
+fn v28_a_value_that_cannot_be_read_makes_its_app_unready() {
+    let mut fleet = cart("");
+    fleet.release("dev/cart", "1-ok@sha256:ab");
+    fleet.expect("dev/cart", "1-ok@sha256:ab", "ChangedInGit: dev/cart:1: `tag` does not have the form");
 }

@@ -1,0 +1,47 @@
+//! What the file or the repository lacks, or has to no effect, as after a typing mistake.
+
+use std::collections::BTreeSet;
+
+use konfidence_sdk_base::list;
+
+use super::{Expansion, Tree};
+use crate::glob;
+
+pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
+    let Expansion { apps, stages, faulty, .. } = expansion;
+    let names: BTreeSet<_> = stages.iter().map(|stage| &stage.app).collect();
+    let places: BTreeSet<_> = stages.iter().map(ToString::to_string).collect();
+    let mut remarks = Vec::new();
+    for stage in apps.environments.iter().map(|stage| &stage.name) {
+        let lacking: Vec<_> = names.iter().filter(|app| !places.contains(&format!("{stage}/{app}"))).collect();
+        if !lacking.is_empty() {
+            remarks.push(format!(
+                "{stage} has no version of its own for {}; if it should, check the file's name and its key",
+                list(&lacking, ", ")
+            ));
+        }
+    }
+    for entry in &apps.entries {
+        let is_known = |name: &&String| {
+            names.contains(name) || places.contains(*name) || name.split('/').any(|app| faulty.contains(app))
+        };
+        remarks.extend(
+            entry
+                .names
+                .keys()
+                .filter(|name| !is_known(name))
+                .map(|name| format!("`names` has {name}, which is no app; write APP or STAGE/APP")),
+        );
+        let paths = || trees.iter().flat_map(|tree| tree.files.keys().chain(tree.unreadable.keys()));
+        let is_used =
+            |name: &&String| paths().flat_map(|path| apps.stages_of(path)).any(|(_, app, _)| glob::fits(name, app));
+        remarks.extend(
+            entry
+                .except
+                .iter()
+                .filter(|name| !is_used(name))
+                .map(|name| format!("`except` has {name}, which is no app; correct it")),
+        );
+    }
+    remarks
+}
