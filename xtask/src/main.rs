@@ -252,6 +252,20 @@ fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
         let programs = [program::target_directory()?.join("release/konfidence"), gitea];
         return program::succeed(program::command(root.join("tests/bench/git.sh"), root).args(programs));
     }
+    if arguments.first().is_some_and(|name| name == "apps") {
+        let build = ["build", "--release", "--package=konfidence-cli", "--package=konfidence-controllers"];
+        program::succeed(program::cargo(root, &build).args(["--bin=konfidence", "--bin=konfidence-controllers"]))?;
+        let failed = |error: real_apiserver::Error| TaskError::new(error.to_string());
+        let server = real_apiserver::build_pinned().map_err(failed)?;
+        let release = program::target_directory()?.join("release");
+        let mut script = program::command(root.join("tests/bench/apps.sh"), root);
+        script.args(["konfidence", "konfidence-controllers"].map(|name| release.join(name)));
+        return program::succeed(script.args([
+            real_apiserver::tools::gitea().map_err(failed)?,
+            server.etcd(),
+            server.kube_apiserver(),
+        ]));
+    }
     let build = ["build", "--profile=dist", "--package=bench", "--package=konfidence-controllers"];
     program::succeed(program::cargo(root, &build).args([
         "--bin=bench",
