@@ -34,7 +34,7 @@ pub(super) async fn play(narrator: &mut Narrator) -> Result<(), Failure> {
     if git(root, &["init", "--initial-branch=main"]).is_err() {
         return report("this chapter is skipped, because it needs the program git");
     }
-    for app in ["cart", "ledger", "search"] {
+    for app in ["cart", "search"] {
         ["dev", "prod"].iter().try_for_each(|stage| write(root, app, stage, "1.0.0"))?;
     }
     commit(root, "shop", "begin")?;
