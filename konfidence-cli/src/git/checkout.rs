@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::apps::Tree;
+use konfidence_sdk::git::project::internal::Tree;
 
 use crate::failure::Failure;
 use crate::format::complain;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::application::Config;
 use crate::git::project::Project;
-use crate::git::project::apps::Apps;
+use crate::git::project::internal::Apps;
 
 /// Returns the JSON schema of `konfidence.yaml`. With the key `git`, a file has the fields of that way of deploying.
 pub fn file_schema() -> Value {

@@ -1,7 +1,7 @@
 //! What `init` proposes for a checkout, and what the patterns of apps stand for.
 
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::apps::{self, Apps, Tree};
+use konfidence_sdk::git::project::internal::{self as apps, Apps, Tree};
 use konfidence_sdk::git::project::{self, Project, StageFiles};
 
 use crate::host::{URL, remote};

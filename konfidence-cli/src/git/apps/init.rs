@@ -2,7 +2,7 @@
 
 use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::apps::{self, Apps, Trees};
+use konfidence_sdk::git::project::internal::{self as apps, Apps, Trees};
 
 use crate::failure::Failure;
 use crate::format::{complain, data, say};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_controllers::domains::WatchedClusters;
 use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::git::project::apps::{Apps, Changes, Examination, Expansion};
+use konfidence_sdk::git::project::internal::{Apps, Changes, Examination, Expansion};
 use konfidence_sdk::git::project::{credentials, may_read_pods};
 use konfidence_sdk::project::Project;
 use konfidence_types::Conditions;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use konfidence_sdk::git::project::apps::{Apps, Changes, Expansion};
+use konfidence_sdk::git::project::internal::{Apps, Changes, Expansion};
 use serde_json::{Value, json};
 
 use super::some_of;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::apps::Apps;
+use konfidence_sdk::git::project::internal::Apps;
 use tempfile::TempDir;
 
 use super::setup::{Options, Plan};

@@ -1,8 +1,7 @@
 //! A team's project that is released through git, as the command line sets it up and examines it.
 
 mod appliers;
-#[doc(hidden)]
-pub mod apps;
+pub(crate) mod apps;
 mod config;
 mod hotfixes;
 mod naming;
@@ -12,8 +11,7 @@ mod proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use appliers::Appliers;
+use appliers::Appliers;
 pub use config::Project;
 pub use hotfixes::{ReplacedHotfix, replaced_hotfixes};
 use jiff::Timestamp;
@@ -33,6 +31,12 @@ use crate::observe::read::Observer;
 use crate::record::{Phase, Record, Release};
 pub use crate::versions::{Version, Versions, vector_of, versions_in_content, versions_in_name};
 use crate::{Files, Git, GitStore, Remote, access, fields, load};
+
+/// What the command needs to set apps up. It is not promised to other programs.
+pub mod internal {
+    pub use super::appliers::Appliers;
+    pub use super::apps::*;
+}
 
 /// The files of a stage at the head of its branch.
 pub struct Checkout<'a> {

@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use serde_json::Value;
 
 use super::{Patience, SetupHost};
-use crate::git::project::apps::{Changes, Expansion, flow_of};
+use crate::git::project::internal::{Changes, Expansion, flow_of};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};

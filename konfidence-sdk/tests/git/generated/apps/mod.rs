@@ -14,7 +14,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::delivery::{self, Delivery};
-use konfidence_sdk::git::project::apps::{Apps, Changes};
+use konfidence_sdk::git::project::internal::{Apps, Changes};
 use konfidence_sdk::git::{Clusters, Credentials, Git, GitReleases, Settings};
 use konfidence_sdk::history::Histories;
 use konfidence_sdk::kernel::{Domain, Reconciler, Runner, WatchOver};
