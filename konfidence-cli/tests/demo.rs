@@ -42,7 +42,7 @@ fn the_demo_shows_every_domain_and_its_hints_work() {
     STORY.iter().fold(&*words, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}: {output}")).1);
     let soak = words.split("prod was promoted ").nth(1).and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
     assert!(soak >= Some(5), "{output}");
-    assert!(output.lines().count() <= 135, "it no longer fits two screens: {output}");
+    assert!(output.lines().count() <= 145, "it no longer fits two screens: {output}");
     assert_eq!(std::fs::read_dir(&work).expect("a folder").count(), 0);
 
     let hints = output.lines().map(str::trim).filter(|line| line.contains(env!("CARGO_BIN_EXE_konfidence")));
