@@ -42,14 +42,14 @@ impl Try {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let checkout = Checkout::here()?;
         let apps = match &self.pattern {
-Some(pattern) => {
-let stages: Vec<_> = self.stages.iter().map(|stage| (stage.clone(), Vec::new())).collect();
-super::init::propose(&checkout, &Remote::new("file:///trial", "main"), pattern, &stages, None)?.apps
-}
-None => super::in_file(Path::new(FILE))?.ok_or_else(|| {
-Failure::Usage(format!("this folder has no {FILE} with `apps`: name a pattern, such as 'apps/{{app}}/values-{{stage}}.yaml'"))
-})?,
-};
+            Some(pattern) => {
+                let stages: Vec<_> = self.stages.iter().map(|stage| (stage.clone(), Vec::new())).collect();
+                super::init::propose(&checkout, &Remote::new("file:///trial", "main"), pattern, &stages, None)?.apps
+            }
+            None => super::in_file(Path::new(FILE))?.ok_or_else(|| {
+                Failure::Usage(format!("this folder has no {FILE} with `apps`: name a pattern, such as 'apps/{{app}}/values-{{stage}}.yaml'"))
+            })?,
+        };
         Box::pin(Dev::for_git()?.with_trial(Trial::new(&checkout, &apps)?, self.console).run()).await
     }
 }

@@ -37,12 +37,14 @@ pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
     let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
         let (name, checks) = (stage.name_any(), || rollout.checks.iter());
         let mut local = checks().filter(|it| it.job.is_some() || it.http.as_ref().is_some_and(|http| http.service.is_some()));
-if let Some(check) = local.next().filter(|_| InGit::of(stage).is_remote) {
-return Some(format!(
-"check {} names a Service or a Job, but Stage {name} runs in another cluster; check a server's URL, \
-                 query Prometheus, or use `reported`", check.name));
-}
-if !has_application(stage) {
+        if let Some(check) = local.next().filter(|_| InGit::of(stage).is_remote) {
+            return Some(format!(
+                "check {} names a Service or a Job, but Stage {name} runs in another cluster; check a server's URL, \
+                 query Prometheus, or use `reported`",
+                check.name
+            ));
+        }
+        if !has_application(stage) {
             let check = &checks().find(|it| it.http.as_ref().is_some_and(|http| http.service.is_some()))?.name;
             return Some(format!(
                 "check {check} names a Service, but Stage {name} has no pushed application; name its Gateway as the server"

@@ -98,7 +98,6 @@ impl StageName {
         Self::new(promotion.metadata.namespace.clone().unwrap_or_default(), &target.landscape, &target.name)
     }
 
-    /// Names another Stage of the same project.
     /// Returns another Stage of the project. An empty name stands for this one's (V29).
     fn other(&self, landscape: &str, name: &str) -> Self {
         Self::new(&self.project, landscape, if name.is_empty() { &self.name } else { name })

@@ -158,9 +158,9 @@ impl Apps {
         }
         let path = field.path.as_deref().unwrap_or("# konfidence: NAME");
         Ok((!has_matched).then(|| match example {
-Some(file) => format!("`{path}` matches no version in files such as {file}; correct that field's `path` or `value`"),
-None => format!("{} matches no file; write it from the repository's root, check the names of the stages, and push the files", field.file),
-}))
+            Some(file) => format!("`{path}` matches no version in files such as {file}; correct that field's `path` or `value`"),
+            None => format!("{} matches no file; write it from the repository's root, check the names of the stages, and push the files", field.file),
+        }))
     }
 
     /// Returns the stage from which an app that has `stages` gets its versions in `stage`.
