@@ -1,33 +1,16 @@
 //! The git checkout in which a command runs.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use konfidence_sdk::git::Remote;
 use konfidence_sdk::git::project::internal::Tree;
 
 use crate::failure::Failure;
 use crate::format::complain;
+pub(crate) use crate::input::git::git;
 
 /// Maximum size of a file with a field, in bytes.
 const MAX_FILE: u64 = 4 << 20;
-
-/// Runs git in `folder`, and returns its output.
-pub(crate) fn git(folder: &Path, arguments: &[&str]) -> Result<String, Failure> {
-    let mut command = Command::new("git");
-    // In a hook, these would lead to another repository than the folder's.
-    command.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
-    let output = command.current_dir(folder).args(arguments).output();
-    let output = output.map_err(|why| Failure::Other(format!("the program git cannot be run ({why}): install it")))?;
-    if !output.status.success() {
-        return Err(Failure::Other(format!(
-            "`git {}` has failed: {}",
-            arguments.join(" "),
-            String::from_utf8_lossy(&output.stderr).trim()
-        )));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
-}
 
 pub(crate) struct Checkout {
     pub(crate) root: PathBuf,

@@ -40,6 +40,10 @@ fn encoded(text: &str, keeps: impl Fn(char) -> bool) -> String {
     encoded
 }
 
+fn file_property(file: &str) -> String {
+    format!("file={}", encoded(&OneLine(file).to_string(), |letter| !"%:,".contains(letter)))
+}
+
 /// Returns a command of GitHub Actions for each finding.
 pub(super) fn for_github(report: &Report) -> Vec<String> {
     let command = |finding: &Finding| {
@@ -52,12 +56,21 @@ pub(super) fn for_github(report: &Report) -> Vec<String> {
         };
         let mut properties = vec![format!("title={}[{}]", finding.effect, finding.rule)];
         if let Some((file, line)) = place(finding) {
-            properties.push(format!("file={}", encoded(&OneLine(file).to_string(), |letter| !"%:,".contains(letter))));
+            properties.push(file_property(file));
             properties.extend(line.map(|line| format!("line={line}")));
         }
         format!("::{level} {}::{}", properties.join(","), encoded(&message(finding), |letter| letter != '%'))
     };
-    notable(report).map(command).collect()
+    // A change of a base has the same finding in each overlay.
+    let mut seen = BTreeSet::new();
+    let broken = report.forecast.broken.iter().map(|broken| {
+        format!(
+            "::error {}::{}",
+            file_property(&broken.file),
+            encoded(&OneLine(broken).to_string(), |letter| letter != '%')
+        )
+    });
+    broken.chain(notable(report).map(command)).filter(|command| seen.insert(command.clone())).collect()
 }
 
 pub(super) fn sarif(report: &Report) -> Value {
@@ -83,9 +96,12 @@ pub(super) fn sarif(report: &Report) -> Value {
         .unseen
         .iter()
         .map(|unseen| json!({"level": "note", "message": {"text": format!("not seen: {unseen}")}}));
+    let broken = &report.forecast.broken;
+    let unseen =
+        broken.iter().map(|broken| json!({"level": "error", "message": {"text": broken.to_string()}})).chain(unseen);
     let run = json!({
         "tool": {"driver": {"name": "konfidence impact", "version": env!("CARGO_PKG_VERSION"), "rules": rules.collect::<Vec<_>>()}},
-        "invocations": [{"executionSuccessful": true, "toolExecutionNotifications": unseen.collect::<Vec<_>>()}],
+        "invocations": [{"executionSuccessful": broken.is_empty(), "toolExecutionNotifications": unseen.collect::<Vec<_>>()}],
         "results": notable(report).map(result).collect::<Vec<_>>(),
     });
     json!({"$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0", "runs": [run]})

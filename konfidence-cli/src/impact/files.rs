@@ -1,21 +1,20 @@
 //! Rendered manifests, from files, folders, overlays and the standard input.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 
+use konfidence_sdk_impact::forecast::internal::{Folder, read_leniently};
 use konfidence_sdk_impact::forecast::{Applier, has_objects, read_objects, read_objects_for};
 use konfidence_sdk_impact::object::Object;
-use tokio::process::Command;
+
 use walkdir::{DirEntry, WalkDir};
 
-use super::Fault;
-use super::command::output_of;
+use super::{Fault, kustomize};
 use crate::failure::Failure;
 use crate::input::decode;
-use crate::input::overlays::{has_kustomization, options};
+use crate::input::overlays::has_kustomization;
 
 /// Maximum size of one input, in MiB.
 const MAX_MIB: u64 = 256;
@@ -33,28 +32,83 @@ pub(super) struct Files {
     pub(super) unseen: Vec<String>,
     /// What may have objects, and could not be read.
     pub(super) unread: Vec<String>,
+    /// Whether it is the earlier side, whose faults the change may repair (F33).
+    is_earlier: bool,
 }
 
 impl Files {
     /// Reads the paths that a user has given to `konfidence impact`.
     pub(super) async fn read(paths: &[PathBuf], applier: Option<Applier>) -> Result<Self, Fault> {
-        let mut files = Self::default();
+        Self::default().with(paths, applier).await
+    }
+
+    async fn with(mut self, paths: &[PathBuf], applier: Option<Applier>) -> Result<Self, Fault> {
+        let found = |files: &Self| files.objects.len() + if files.is_earlier { files.unread.len() } else { 0 };
         for path in paths.iter().filter(|path| *path != Path::new(NOTHING)) {
-            let count = files.objects.len();
+            let count = found(&self);
             if has_kustomization(path) {
-                files.objects.extend(read_objects_for(&kustomize(path).await?, &name_of(&path.join("")), applier)?);
+                self.add_overlay(path, applier).await?;
             } else if path.is_dir() {
-                files.add_folder(path, applier)?;
+                self.add_folder(path, applier).await?;
             } else {
-                files.objects.extend(read_objects_for(&text_of(&bytes_of(path)?, path)?, &name_of(path), applier)?);
+                self.add_text(&text_of(&bytes_of(path)?, path)?, &name_of(path), applier)?;
             }
-            if files.objects.len() == count {
+            if found(&self) == count {
                 return Err(empty(path)
                     .within(|message| format!("{message}; a side without objects is named {NOTHING}"))
                     .into());
             }
         }
-        Ok(files)
+        Ok(self)
+    }
+
+    fn add_text(&mut self, text: &str, origin: &str, applier: Option<Applier>) -> Result<(), Fault> {
+        if !self.is_earlier || !has_objects(text) {
+            self.objects.extend(read_objects_for(text, origin, applier)?);
+            return Ok(());
+        }
+        let (objects, flaws) = read_leniently(text, origin, applier);
+        // That is a mistake of the command line, and would make any change seem harmless.
+        if let Some(unrendered) = flaws.iter().find(|flaw| flaw.is_template && objects.is_empty()) {
+            return Err(unrendered.error.clone().into());
+        }
+        self.objects.extend(objects);
+        self.unread.extend(flaws.iter().map(|flaw| format!("a part of the earlier side ({})", flaw.error)));
+        Ok(())
+    }
+
+    async fn add_overlay(&mut self, folder: &Path, applier: Option<Applier>) -> Result<(), Fault> {
+        kustomize::program()?;
+        let built = kustomize::build(folder, Path::new("."), &name_of(folder)).await;
+        let Err(fault) = built.and_then(|text| self.add_text(&text, &name_of(&folder.join("")), applier)) else {
+            return Ok(());
+        };
+        if self.is_earlier {
+            self.unread.push(format!("what {} had before ({})", folder.display(), fault.failure));
+            return Ok(());
+        }
+        Err(kustomize::cause(kustomize::inputs(folder).into_iter().map(|input| (input.path, input.after)))
+            .unwrap_or(fault))
+    }
+
+    /// Takes the objects out by their overlays, if each side is one folder above some. All plain manifests stay together.
+    pub(super) fn by_overlay(sides: [(&mut Self, &[PathBuf]); 2]) -> Option<Vec<Folder>> {
+        let is_above = |paths: &[PathBuf]| matches!(paths, [path] if path.is_dir() && !has_kustomization(path));
+        let has_overlay = sides.iter().flat_map(|(files, _)| &files.objects).any(|object| object.origin.ends_with('/'));
+        if !has_overlay || !sides.iter().all(|(_, paths)| is_above(paths)) {
+            return None;
+        }
+        let later = sides[1].1[0].clone();
+        let mut folders = BTreeMap::<_, Folder>::new();
+        for (files, paths) in sides {
+            for object in std::mem::take(&mut files.objects) {
+                let overlay =
+                    Path::new(&object.origin).strip_prefix(&paths[0]).ok().filter(|_| object.origin.ends_with('/'));
+                let folder = folders.entry(overlay.map_or(later.clone(), |overlay| later.join(overlay))).or_default();
+                if files.is_earlier { &mut folder.before } else { &mut folder.after }.push(object);
+            }
+        }
+        Some(folders.into_iter().map(|(path, folder)| Folder { name: name_of(&path), ..folder }).collect())
     }
 
     /// Reads two sides at the same time, because parsing is half the work of their comparison.
@@ -63,21 +117,23 @@ impl Files {
         after: &[PathBuf],
         applier: Option<Applier>,
     ) -> Result<(Self, Self), Fault> {
+        let earlier = Self { is_earlier: true, ..Self::default() };
         // A stream may be named on both sides, or never end after the other side has failed.
         let is_stored = |path: &PathBuf| path != Path::new(STDIN) && (path.is_file() || path.is_dir());
         if !before.iter().chain(after).all(is_stored) {
-            return Ok((Self::read(before, applier).await?, Self::read(after, applier).await?));
+            return Ok((earlier.with(before, applier).await?, Self::read(after, applier).await?));
         }
         let paths = after.to_vec();
         let after = tokio::spawn(async move { Self::read(&paths, applier).await });
-        Ok((Self::read(before, applier).await?, after.await.map_err(Failure::other)??))
+        Ok((earlier.with(before, applier).await?, after.await.map_err(Failure::other)??))
     }
 
     /// Reads all manifests below a folder, since `helm template --output-dir` writes them into folders of their own.
-    fn add_folder(&mut self, folder: &Path, applier: Option<Applier>) -> Result<(), Fault> {
+    async fn add_folder(&mut self, folder: &Path, applier: Option<Applier>) -> Result<(), Fault> {
         let mut others = Vec::new();
         let is_read = |entry: &DirEntry| entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b".");
         let mut seen = BTreeSet::new();
+        let mut all = Vec::new();
         for entry in WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_read) {
             let file = match entry {
                 Ok(entry) => entry.into_path(),
@@ -90,10 +146,14 @@ impl Files {
                 }
                 Err(error) => return Err(unreadable(folder, &error).into()),
             };
-            if !is_manifest(&file) || !seen.insert(file.canonicalize().unwrap_or_else(|_| file.clone())) {
-                continue;
+            if seen.insert(file.canonicalize().unwrap_or_else(|_| file.clone())) {
+                all.push(file);
             }
-
+        }
+        for overlay in kustomize::take_overlays(&mut all) {
+            self.add_overlay(&overlay, applier).await?;
+        }
+        for file in all.into_iter().filter(|file| is_manifest(file)) {
             if file.ends_with("Chart.yaml") {
                 let chart = file.parent().unwrap_or(folder).display();
                 let remedy = format!("name your `helm upgrade` after `--`, or the output of `helm template {chart}`");
@@ -106,7 +166,7 @@ impl Files {
             }
             let text = text_of(&bytes, &file)?;
             if has_objects(&text) {
-                self.objects.extend(read_objects_for(&text, &name_of(&file), applier)?);
+                self.add_text(&text, &name_of(&file), applier)?;
             } else if !text.trim().is_empty() {
                 others.push(name_of(&file));
             }
@@ -126,7 +186,7 @@ pub(super) fn manifests_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, 
     Ok(entries.into_iter().map(DirEntry::into_path).filter(|file| is_manifest(file)).collect())
 }
 
-fn is_manifest(file: &Path) -> bool {
+pub(super) fn is_manifest(file: &Path) -> bool {
     file.extension().is_some_and(|extension| ["json", "yaml", "yml"].iter().any(|known| extension == *known))
         && !file.is_dir()
 }
@@ -163,16 +223,4 @@ fn name_of(path: &Path) -> String {
 
 fn unreadable(path: &Path, error: &dyn std::error::Error) -> Failure {
     Failure::Other(format!("cannot read {}: {error}; correct the path", name_of(path)))
-}
-
-/// Builds an overlay with `kustomize`, or else with `kubectl`.
-async fn kustomize(folder: &Path) -> Result<String, Fault> {
-    let paths = std::env::var_os("PATH").unwrap_or_default();
-    let has_kustomize = std::env::split_paths(&paths).any(|programs| programs.join("kustomize").is_file());
-    let (program, verb) = if has_kustomize { ("kustomize", "build") } else { ("kubectl", "kustomize") };
-    let mut command = Command::new(program);
-    // It may read what is in its own repository, or below the working folder.
-    let options = options(folder, folder).or_else(|_| options(folder, Path::new("."))).map_err(Failure::Other)?;
-    command.arg(verb).args(options).arg(Path::new(".").join(folder)).stdin(Stdio::null());
-    output_of(command, &format!("`{program} {verb} {}`", folder.display())).await
 }

@@ -4,7 +4,9 @@
 //!
 //! | module | does |
 //! |---|---|
-//! | `files` | reads manifests, folders and overlays |
+//! | `files` `kustomize` | read manifests, folders and overlays |
+//! | `repository` | finds and renders what a change reaches in a checkout |
+//! | `comparison` | compares two sides without a cluster |
 //! | `command` | runs the dry runs of the team's command, and at last the command itself |
 //! | `server` | sends the reads and the dry runs |
 //! | `images` | looks up new images |
@@ -12,10 +14,13 @@
 
 mod annotations;
 mod command;
+mod comparison;
 mod files;
 #[cfg(feature = "full")]
 mod images;
+mod kustomize;
 mod markdown;
+mod repository;
 mod server;
 
 use std::ffi::OsString;
@@ -35,6 +40,7 @@ use crate::input::{self, ClusterArgs};
 
 const EXAMPLES: &str = "\
 Examples:
+  konfidence impact --base origin/main
   konfidence impact -- helm upgrade --install shop ./chart -n shop -f prod.yaml
   konfidence impact --run -- kubectl apply -k overlays/prod
   cdk8s synth --stdout | konfidence impact -n shop -
@@ -60,7 +66,11 @@ pub(crate) struct Impact {
     #[arg(long, value_name = "FILES", value_parser = input::path, value_hint = ValueHint::AnyPath, conflicts_with = "command")]
     from: Vec<PathBuf>,
 
-    /// Who applies FILES [default: kubectl; with --from, helm for the output of Helm, and else kubectl-prune]
+    /// Judge each overlay and folder that has changed since the merge base with this branch; FILES then narrow that
+    #[arg(long, value_name = "BRANCH", value_parser = input::text, conflicts_with_all = ["command", "from"])]
+    base: Option<String>,
+
+    /// Who applies FILES [default: kubectl; with --from, helm for the output of Helm, and else kubectl-prune, as with --base]
     #[arg(long, value_enum, value_name = "APPLIER", conflicts_with = "command")]
     applied_by: Option<AppliedBy>,
 
@@ -161,7 +171,8 @@ impl Impact {
                 "--check-images needs the whole command: install it without `--no-default-features`".into(),
             ));
         }
-        let (forecast, deployment) = self.forecast().await.map_err(|fault| self.reveal(fault))?;
+        let mut faults = Vec::new();
+        let (forecast, deployment) = self.forecast(&mut faults).await.map_err(|fault| self.reveal(fault))?;
         #[cfg(feature = "full")]
         let forecast = images::looked_up(forecast, &self.registry).await?;
         if self.show_errors {
@@ -170,6 +181,9 @@ impl Impact {
         let mut report = forecast.report(self.fail_on.into(), &self.accept);
         locate_templates(&mut report, &self.command);
         self.print(&report)?;
+        if let Some(fault) = faults.into_iter().next() {
+            return Err(self.reveal(fault));
+        }
         if let Some(hash) = report.hash.as_ref().filter(|_| report.stops) {
             let other =
                 if self.accept.is_empty() { "" } else { ", and the hash of --accept is for other findings or objects" };
@@ -183,7 +197,13 @@ impl Impact {
         deployment.filter(|_| self.run).map_or(Ok(()), |deployment| Err(deployment.run()))
     }
 
-    async fn forecast(&self) -> Result<(Forecast, Option<Deployment>), Fault> {
+    /// `faults` gets those that fail the command only after the rest of a repository has been reported.
+    async fn forecast(&self, faults: &mut Vec<Fault>) -> Result<(Forecast, Option<Deployment>), Fault> {
+        if let Some(base) = &self.base {
+            let (forecast, found) = Box::pin(repository::forecast(self, base)).await?;
+            *faults = found;
+            return Ok((forecast, None));
+        }
         if self.command.is_empty() {
             return Ok((self.of_files().await?, None));
         }
@@ -201,7 +221,7 @@ impl Impact {
 
     async fn of_files(&self) -> Result<Forecast, Fault> {
         if self.files.is_empty() {
-            let message = "name your command after `--`, as in `konfidence impact -- helm upgrade shop ./chart`, or rendered files";
+            let message = "name your command after `--`, as in `konfidence impact -- helm upgrade shop ./chart`, rendered files, or a branch with --base";
             return Err(Failure::Usage(message.into()).into());
         }
         let applier = self.applied_by.map(Applier::from);
@@ -213,29 +233,26 @@ impl Impact {
             files.unread.into_iter().chain(files.unseen).for_each(|unseen| proposal.add_unseen(unseen));
             return Ok(self.with_options(proposal).await?.on_cluster(&server).await?);
         }
-        let (before, after) = Files::read_both(&self.from, &self.files, applier).await?;
-        let presumed =
-            || Applier::presumed_for(if after.objects.is_empty() { &before.objects } else { &after.objects });
-        let applier = applier.unwrap_or_else(presumed);
-        let mut proposal = Proposal::of_files(after.objects, applier, self.cluster.namespace.as_deref());
-        before
-            .unread
-            .into_iter()
-            .chain(after.unread)
-            .chain(after.unseen)
-            .for_each(|unseen| proposal.add_unseen(unseen));
-        Ok(self.with_options(proposal).await?.after(before.objects))
+        self.between_files().await
     }
 
-    async fn with_options(&self, mut proposal: Proposal) -> Result<Proposal, Fault> {
-        proposal.add_definitions(Files::read(&self.crds, None).await?.objects);
+    async fn with_options(&self, proposal: Proposal) -> Result<Proposal, Fault> {
+        Ok(self.with_definitions(proposal, Files::read(&self.crds, None).await?.objects))
+    }
+
+    fn with_definitions(
+        &self,
+        mut proposal: Proposal,
+        definitions: Vec<konfidence_sdk_impact::object::Object>,
+    ) -> Proposal {
+        proposal.add_definitions(definitions);
         if let Some(minor) = self.kube_version {
             proposal.set_kubernetes_minor(minor);
         }
         if self.check_images {
             proposal.check_images();
         }
-        Ok(proposal)
+        proposal
     }
 
     fn print(&self, report: &Report) -> Result<(), Failure> {

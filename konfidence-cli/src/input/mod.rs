@@ -1,5 +1,6 @@
 //! What both `impact` and the other commands read: options, texts, and overlays of Kustomize.
 
+pub(crate) mod git;
 pub(crate) mod overlays;
 
 use std::path::PathBuf;

@@ -8,8 +8,10 @@ use serde_json::Value;
 
 use super::decode;
 
+pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
 /// The fields of a kustomization, and of its entries, that name paths.
-const FIELDS: [&str; 17] = [
+const FIELDS: [&str; 18] = [
     "additionalValuesFiles",
     "bases",
     "chartHome",
@@ -23,6 +25,7 @@ const FIELDS: [&str; 17] = [
     "patches",
     "patchesStrategicMerge",
     "path",
+    "paths",
     "resources",
     "transformers",
     "validators",
@@ -52,13 +55,8 @@ impl References {
         let file = kustomization_in(&folder).filter(|file| self.paths.insert(file.clone()))?;
         let kustomization =
             yaml::parse_leniently(&decode(&std::fs::read(&file).ok()?).ok()?).ok()?.into_iter().next()?;
-        let mut named = Vec::new();
-        collect(&kustomization, "", &mut named);
-        if ["helmCharts", "helmChartInflationGenerator"].iter().any(|field| kustomization[*field].is_array()) {
-            self.has_charts = true;
-            named.push("charts");
-        }
-        for path in named.into_iter().filter_map(|path| folder.join(path).canonicalize().ok()) {
+        self.has_charts |= has_charts(&kustomization);
+        for path in named_by(&kustomization).into_iter().filter_map(|path| folder.join(path).canonicalize().ok()) {
             if kustomization_in(&path).is_some() {
                 self.follow(&path);
             } else {
@@ -70,11 +68,22 @@ impl References {
     }
 }
 
+pub(crate) fn has_charts(kustomization: &Value) -> bool {
+    ["helmCharts", "helmChartInflationGenerator"].iter().any(|field| kustomization[*field].is_array())
+}
+
+/// Returns the paths and URLs in a kustomization, or in the configuration of a transformer.
+pub(crate) fn named_by(kustomization: &Value) -> Vec<&str> {
+    let mut named = Vec::from_iter(has_charts(kustomization).then_some("charts"));
+    collect(kustomization, "", &mut named);
+    named
+}
+
 fn collect<'a>(value: &'a Value, field: &str, named: &mut Vec<&'a str>) {
     match value {
         // A generator's file may have a key before it.
         Value::String(text) if FIELDS.contains(&field) => {
-            named.push(text.split_once('=').map_or(text, |(_, path)| path));
+            named.push(text.split_once('=').filter(|_| field == "files").map_or(text, |(_, path)| path));
         }
         Value::Array(items) => items.iter().for_each(|item| collect(item, field, named)),
         Value::Object(members) if field != "valuesInline" => {
@@ -89,8 +98,7 @@ pub(crate) fn has_kustomization(folder: &Path) -> bool {
 }
 
 pub(crate) fn kustomization_in(folder: &Path) -> Option<PathBuf> {
-    let names = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-    names.iter().map(|name| folder.join(name)).find(|file| file.is_file())
+    KUSTOMIZATIONS.iter().map(|name| folder.join(name)).find(|file| file.is_file())
 }
 
 /// Returns the options that `folder` needs. A file above it has to be within the repository of `home`.

@@ -99,7 +99,7 @@ fn f14_a_mistake_gets_its_cause_and_its_remedy() {
 }
 
 /// Gives the repository a branch `origin/main`, and then lets `edit` change its files.
-fn with_pull_request(team: &Repository, edit: &str) {
+pub(super) fn with_pull_request(team: &Repository, edit: &str) {
     let commit = "git -c user.name=test -c user.email=test@example.com commit --quiet --message=first";
     team.bash(&format!("git init --quiet; git add .; {commit}; git update-ref refs/remotes/origin/main HEAD; {edit}"))
         .ok();
@@ -109,8 +109,8 @@ fn with_pull_request(team: &Repository, edit: &str) {
 fn the_job_for_github_writes_its_comment() {
     let Some(team) = Repository::new().filter(|_| tools::has(&["actionlint"], "the job for GitHub")) else { return };
     team.write(".github/workflows/impact.yml", block_below("Comment on a pull request"));
-    team.write("prod.yaml", "claim: true");
-    with_pull_request(&team, "echo 'claim: false' >prod.yaml; actionlint");
+    team.bash("helm template shop chart >prod.yaml").ok();
+    with_pull_request(&team, "helm template shop chart --set claim=false >prod.yaml; actionlint");
     let workflow: Value = serde_saphyr::from_str(block_below("Comment on a pull request")).unwrap();
     let steps = workflow["jobs"]["impact"]["steps"].as_array().unwrap();
     let script = steps.iter().find(|step| step["name"] == "Compare").unwrap()["run"].as_str().unwrap();

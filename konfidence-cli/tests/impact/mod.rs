@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
 mod files;
+mod repository;
 mod server;
 
 use std::fs;

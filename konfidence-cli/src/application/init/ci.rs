@@ -164,11 +164,13 @@ impl Job {
         let name = self.name();
         let file = if folders().is_empty() { String::new() } else { format!(" --file {}/{FILE}", folders().join("/")) };
         let file = file + &self.stage.as_ref().map(|stage| format!(" --stage {stage}")).unwrap_or_default();
+        let folder = format!(" {}", folders().join("/"));
         let of_cloud = self.cloud.as_ref().map(|cloud| cloud.job(host));
         let fields = [
             ("LOGIN", include_str!("github-registry.yml").trim_end()),
             ("NAME", &*name),
             ("FILE", &file),
+            ("FOLDER", folder.trim_end()),
             ("COMMAND", &*command),
             ("BRANCH", &self.branch),
             ("HOST", host),

@@ -5,13 +5,25 @@ name: @NAME@
 "on":
   push:
     branches: ["@BRANCH@"]
+  pull_request:
+    branches: ["@BRANCH@"]
 permissions:
   contents: read
   id-token: write
   packages: write
-concurrency: @NAME@
 jobs:
+  impact:
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-latest
+    permissions: {contents: read}
+    steps:
+    - uses: actions/checkout@v4
+      with: {fetch-depth: 0}
+    - @COMMAND@
+    - run: konfidence impact --base origin/@BRANCH@ --applied-by konfidence -o github@FOLDER@
   push:
+    if: github.event_name == 'push'
+    concurrency: @NAME@
     runs-on: ubuntu-latest
     steps:
     - uses: actions/checkout@v4

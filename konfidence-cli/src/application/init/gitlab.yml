@@ -29,3 +29,15 @@
   - printenv KONFIDENCE_SERVER_CA >~/ca.crt
   - konfidence ci kubeconfig --url "$KONFIDENCE_SERVER" --ca-file ~/ca.crt >~/kubeconfig
   - konfidence push@FILE@ --wait --kubeconfig ~/kubeconfig
+
+@NAME@-impact:
+  stage: deploy
+  image: alpine:3
+  rules:
+  - if: $CI_COMMIT_BRANCH && $CI_COMMIT_BRANCH != "@BRANCH@"
+  variables: {GIT_DEPTH: "0"}
+  script:
+  - apk add --no-cache curl git helm kustomize
+  - @COMMAND@
+  - git fetch origin +@BRANCH@:refs/remotes/origin/@BRANCH@
+  - konfidence impact --base origin/@BRANCH@ --applied-by konfidence@FOLDER@

@@ -6,7 +6,7 @@ use super::{Applier, Applies, Force, Hook, Merge, Role, Takeover, Write, helm, k
 use crate::object::{HOOK_DELETION, Object, Type};
 
 const OPTIONS: &str = "argocd.argoproj.io/sync-options";
-const HOOK: &str = "argocd.argoproj.io/hook";
+pub(super) const HOOK: &str = "argocd.argoproj.io/hook";
 const DELETION: &str = "argocd.argoproj.io/hook-delete-policy";
 
 pub(super) struct ArgoCd;

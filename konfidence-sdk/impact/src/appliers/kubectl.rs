@@ -1,6 +1,6 @@
 //! `kubectl apply` (F12).
 
-use super::{Applier, Applies, ArgoCd, Flux, Force, Merge, Write};
+use super::{Applier, Applies, ArgoCd, Flux, Force, Merge, Role, Write};
 use crate::object::Object;
 
 #[derive(Default)]
@@ -27,6 +27,14 @@ impl Applies for Kubectl {
 
     fn prunes(&self, live: &Object) -> bool {
         self.prunes && (!self.may_be_gitops || (ArgoCd.prunes(live) && Flux.prunes(live)))
+    }
+
+    fn role(&self, wanted: &Object, live: Option<&Object>) -> Role {
+        if self.may_be_gitops && wanted.annotation(super::argocd::HOOK).is_some() {
+            ArgoCd.role(wanted, live)
+        } else {
+            Role::Ordinary
+        }
     }
 
     fn refuses_unknown_fields(&self, _: &Object) -> bool {

@@ -73,7 +73,9 @@ impl Forecast {
     fn resolve(&mut self, holds: impl Fn(&Doubt) -> Option<bool>) {
         for finding in std::mem::take(&mut self.doubtful) {
             match finding.doubt.as_deref().map_or(Some(true), &holds) {
-                Some(true) => self.findings.push(Located { namespace: finding.id.namespace.clone(), finding }),
+                Some(true) => {
+                    self.findings.push(Located { folder: None, namespace: finding.id.namespace.clone(), finding });
+                }
                 Some(false) => {}
                 None => self.doubtful.push(finding),
             }

@@ -20,14 +20,14 @@
 //! ```
 
 mod doubts;
+mod folders;
+mod places;
 mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_base::first_of;
-
 pub use self::doubts::ImageAnswer;
-pub use self::report::{Forecast, Located, Report, Subject};
+pub use self::report::{Broken, Forecast, Located, Report, Subject};
 pub use crate::appliers::Applier;
 use crate::appliers::Role;
 use crate::judge;
@@ -42,6 +42,13 @@ pub use crate::read::port::{Request, Response, Server};
 pub use crate::read::proposal::Proposal;
 use crate::read::{self, named};
 use crate::rules::Rule;
+
+/// What the command needs for a whole repository. It is not promised to other programs.
+pub mod internal {
+    pub use super::folders::{Folder, add_folder, follow_moves};
+    pub use super::places::{Input, locate};
+    pub use crate::read::input::{Flaw, read_leniently};
+}
 
 impl Proposal {
     /// Compares it with the objects that were applied `before`. Both may have many applications and namespaces.
@@ -67,20 +74,24 @@ impl Proposal {
 
     fn judged(&self, predictions: &[Prediction], cluster: Option<String>) -> Forecast {
         let mut forecast = Forecast::new(self, cluster);
-        let mut without_schema = BTreeSet::new();
+
         let mut unchanged = Vec::new();
         for prediction in predictions {
             forecast.doubtful.extend(judge::deployment::find(
                 self,
                 prediction,
                 forecast.cluster.is_none(),
-                &mut without_schema,
+                &mut forecast.without_schema,
             ));
             forecast.raw_errors.extend_from_slice(&prediction.notes.raw_errors);
             forecast.unseen.extend_from_slice(&prediction.notes.unseen);
             for (id, change) in &prediction.changes {
-                let subject =
-                    || Subject { namespace: id.namespace.clone(), object: id.key().to_string(), changes: Vec::new() };
+                let subject = || Subject {
+                    folder: None,
+                    namespace: id.namespace.clone(),
+                    object: id.key().to_string(),
+                    changes: Vec::new(),
+                };
                 match change.fate {
                     Fate::Pruned | Fate::Renewed { stays: false } => forecast.deleted.push(subject()),
                     _ if matches!(change.role, Role::Hook(_)) => forecast.hooks.push(subject()),
@@ -118,12 +129,7 @@ impl Proposal {
         unchanged.dedup();
         forecast.unchanged = unchanged.len();
         forecast.unseen.extend(unrendered(predictions));
-        if !without_schema.is_empty() && forecast.cluster.is_none() {
-            forecast.unseen.push(format!(
-                "whether objects of the kind {} are valid, because no CRD was given",
-                first_of(without_schema, 20, ", ")
-            ));
-        }
+        forecast.unseen.extend(forecast.unvalidated());
         forecast
     }
 }

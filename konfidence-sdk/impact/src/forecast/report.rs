@@ -1,6 +1,6 @@
 //! A forecast, whether it stops the deployment, and its text (F5, F6).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -41,11 +41,38 @@ pub struct Forecast {
     pub hooks: Vec<Subject>,
     /// The number of objects that stay as they are.
     pub unchanged: usize,
+    /// The overlays and folders that were each judged by themselves.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub folders: Vec<String>,
+    /// Those that no longer render. They stop the deployment, and no hash accepts that.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub broken: Vec<Broken>,
+    /// The kinds that could not be validated.
+    #[serde(skip)]
+    pub(super) without_schema: BTreeSet<String>,
     #[serde(skip)]
     pub(super) raw_errors: Vec<String>,
     /// The findings that depend on something which has not been looked up yet.
     #[serde(skip)]
     pub(super) doubtful: Vec<Finding>,
+}
+
+/// An overlay or a folder that a change has made unreadable.
+#[derive(Serialize, Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Broken {
+    /// Its path.
+    pub folder: String,
+    /// The file with the fault, or else one of its files that has changed.
+    pub file: String,
+    /// The cause and the remedy.
+    pub text: String,
+}
+
+impl std::fmt::Display for Broken {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} does not render after this change: {}", self.folder, self.text)
+    }
 }
 
 /// An object of a deployment.
@@ -59,6 +86,9 @@ pub struct Subject {
     /// What changes in it, such as `image web:1.4 → web:1.5`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<String>,
+    /// The overlay or the folder that has it, if several were judged by themselves.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
 }
 
 /// A finding, with the namespace of its object.
@@ -70,6 +100,9 @@ pub struct Located {
     /// What was found.
     #[serde(flatten)]
     pub finding: Finding,
+    /// The overlay or the folder that has it, if several were judged by themselves.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
 }
 
 /// A forecast, and whether the deployment may go on.
@@ -102,10 +135,18 @@ impl Forecast {
             left: Vec::new(),
             hooks: Vec::new(),
             unchanged: 0,
-
+            folders: Vec::new(),
+            broken: Vec::new(),
+            without_schema: BTreeSet::new(),
             raw_errors: Vec::new(),
             doubtful: Vec::new(),
         }
+    }
+
+    pub(super) fn unvalidated(&self) -> Option<String> {
+        let kinds = konfidence_sdk_base::first_of(&self.without_schema, 20, ", ");
+        (!kinds.is_empty() && self.cluster.is_none())
+            .then(|| format!("whether objects of the kind {kinds} are valid, because no CRD was given"))
     }
 
     /// Returns the server's own text for each object that it has refused. **These may quote secrets.**
@@ -123,7 +164,7 @@ impl Forecast {
             .filter(|finding| reaches(finding, threshold))
             .collect();
         let hash = (!covered.is_empty()).then(|| hash_of(self.cluster.as_deref().unwrap_or_default(), covered));
-        let stops = hash.as_ref().is_some_and(|hash| !accepted.contains(hash));
+        let stops = !self.broken.is_empty() || hash.as_ref().is_some_and(|hash| !accepted.contains(hash));
         Report { stops, hash, forecast: self, threshold }
     }
 }
@@ -140,8 +181,10 @@ impl Report {
 
     /// Returns the result in a few words, such as `2 findings stop it`.
     pub fn verdict(&self) -> String {
-        let Forecast { findings, unseen, .. } = &self.forecast;
+        let Forecast { findings, unseen, broken, .. } = &self.forecast;
         match (findings.iter().filter(|located| reaches(&located.finding, self.threshold)).count(), self.stops) {
+            _ if broken.len() == 1 => "1 folder no longer renders".into(),
+            _ if !broken.is_empty() => format!("{} folders no longer render", broken.len()),
             (0, _) if !findings.is_empty() => "no finding stops it".into(),
             (0, _) if !unseen.is_empty() => "no finding in what could be seen".into(),
             (0, _) => "nothing was found".into(),
@@ -176,8 +219,8 @@ impl Report {
     fn body(&self, is_in_full: bool) -> Vec<String> {
         let forecast = &self.forecast;
         let mut namespaces = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
-        for Located { namespace, finding } in &forecast.findings {
-            namespaces.entry(namespace.as_str()).or_default().0.push(finding);
+        for Located { namespace, finding, folder } in &forecast.findings {
+            namespaces.entry((folder, namespace.as_str())).or_default().0.push(finding);
         }
         let groups = [
             ('-', "", &forecast.deleted),
@@ -188,19 +231,21 @@ impl Report {
         ];
         for (sign, note, subjects) in groups {
             for subject in subjects {
-                namespaces.entry(&subject.namespace).or_default().1.push((sign, note, subject));
+                namespaces.entry((&subject.folder, &subject.namespace)).or_default().1.push((sign, note, subject));
             }
         }
         // A long text may be cut, and then has to begin with what stops the deployment.
         let mut namespaces = Vec::from_iter(namespaces);
         namespaces
             .sort_by_cached_key(|(_, (findings, _))| !findings.iter().any(|finding| reaches(finding, self.threshold)));
-        let mut paragraphs = Vec::new();
+        let mut paragraphs = vec![forecast.broken.iter().map(|broken| format!("error: {broken}")).collect()];
         for (namespace, (findings, subjects)) in &namespaces {
             match *namespace {
-                "" if namespaces.len() == 1 => {}
-                "" => paragraphs.push(vec!["without a namespace:".to_owned()]),
-                name => paragraphs.push(vec![format!("in the namespace {name}:")]),
+                (Some(folder), "") => paragraphs.push(vec![format!("in {folder}:")]),
+                (Some(folder), name) => paragraphs.push(vec![format!("in {folder}, namespace {name}:")]),
+                (None, "") if namespaces.len() == 1 => {}
+                (None, "") => paragraphs.push(vec!["without a namespace:".to_owned()]),
+                (None, name) => paragraphs.push(vec![format!("in the namespace {name}:")]),
             }
             let (own, others): (Vec<_>, Vec<_>) = findings
                 .iter()
@@ -216,9 +261,10 @@ impl Report {
             summary.extend(closing_line(others));
             paragraphs.push(summary);
         }
-        let unchanged = namespaces
-            .is_empty()
-            .then(|| format!("no object changes, of the {} that were compared", forecast.unchanged));
+        let unchanged = namespaces.is_empty().then(|| match forecast.unchanged {
+            0 => "no object was compared".into(),
+            count => format!("no object changes, of the {count} that were compared"),
+        });
         paragraphs.push(
             unchanged.into_iter().chain(forecast.unseen.iter().map(|unseen| format!("not seen: {unseen}"))).collect(),
         );

@@ -121,7 +121,7 @@ fn find_lack_of_nodes(comparison: &Comparison<'_>, old: &Runner<'_>, new: &Runne
         Rollout::of(wanted, pods).is_some_and(|rollout| rollout.waits_for_new_pod) && !comparison.is_copied(wanted);
     let [repelled, repels] = [old, new].map(|runner| runner.pod().repels(&runner.labels));
     let mut add = |field: &str, fact| report.add(MayFail, wanted, &format!("spec.template.spec.{field}"), fact);
-    if waits && wanted.pods.node.has_port && old.object.pods.node.has_port {
+    if waits && !wanted.pods.node.ports.is_disjoint(&old.object.pods.node.ports) {
         add("containers.ports", rules::port_held());
     } else if waits && (repelled != repels || (repels && pods > 2)) {
         // One or two pods that have always had this rule leave a node free in most clusters.

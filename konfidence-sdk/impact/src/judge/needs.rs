@@ -22,7 +22,7 @@ enum Supply {
 fn supply(side: &Side<'_>, need: &Need<'_>) -> Supply {
     if side.get(need.object).is_none() {
         let is_made = side
-            .maker(need.object.name)
+            .maker_of(need.object)
             .is_some_and(|maker| need.object.type_ == Type::SECRET || Operator::of(maker).is_some());
         return if is_made { Supply::Present } else { Supply::Absent };
     }

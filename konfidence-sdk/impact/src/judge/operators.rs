@@ -32,26 +32,38 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
             continue;
         }
         let known = report.findings.len();
+        let mut is_minor = false;
         if let Some(operator) = Operator::of(wanted) {
-            compare_versions(operator, running, wanted, report);
+            is_minor = compare_versions(comparison, operator, [running, wanted], report);
             compare_amounts(operator, running, wanted, report);
         }
         before.sort();
         after.sort();
-        if !before.is_empty() && before != after && report.findings.len() == known {
+        let changes = after.iter().filter(|value| !before.contains(value)).count();
+        if !before.is_empty() && before != after && !(is_minor && changes == 1) && report.findings.len() == known {
             report.add(CannotBeUndone, wanted, "spec", rules::other_size_or_image());
         }
     }
 }
 
-fn compare_versions(operator: &Operator, running: &Object, wanted: &Object, report: &mut Report) {
-    let Some(((_, from), (path, to))) = operator.version(running).zip(operator.version(wanted)) else { return };
+/// Returns whether the version changes in a way that needs no finding.
+fn compare_versions(
+    comparison: &Comparison<'_>,
+    operator: &Operator,
+    [running, wanted]: [&Object; 2],
+    report: &mut Report,
+) -> bool {
+    let Some(((_, from), (path, to))) = operator.version(running).zip(operator.version(wanted)) else { return false };
     let field = format!("spec.{path}");
     if let Some((effect, fact)) = programs::judge_versions(operator.program, &from, &to, operator.converts) {
         report.add(effect, wanted, &field, fact);
     } else if from != to {
+        if !comparison.is_protected() && programs::is_minor(operator.program, &from, &to) {
+            return true;
+        }
         report.add(CannotBeUndone, wanted, &field, rules::other_image(from, to));
     }
+    false
 }
 
 fn compare_amounts(operator: &Operator, running: &Object, wanted: &Object, report: &mut Report) {

@@ -21,7 +21,7 @@ pub(super) fn compare(comparison: &Comparison<'_>, old: Holder<'_, '_>, new: Hol
             add((MayFail, fact));
         } else if let Some(verdict) = judge(from, to, converts_for(new.runner, to)) {
             add(verdict);
-        } else {
+        } else if comparison.is_protected() || !can_go_back(from, to) {
             add((
                 CannotBeUndone,
                 if from.to_string() == to.to_string() { rules::other_build(to) } else { rules::other_image(from, to) },
@@ -44,6 +44,18 @@ pub(super) fn compare(comparison: &Comparison<'_>, old: Holder<'_, '_>, new: Hol
             _ => {}
         }
     }
+}
+
+/// Returns whether `to` is a release of the same image and series as `from`, whose files `from` still reads.
+///
+/// Konfidence's deployer keeps a database's new image in a rollback even then.
+fn can_go_back(from: ImageRef<'_>, to: ImageRef<'_>) -> bool {
+    let known = from.known().zip(to.known()).filter(|_| from.name() == to.name());
+    known.is_some_and(|(old, new)| is_minor(new.program, &old.version, &new.version))
+}
+
+pub(super) fn is_minor(program: &Program, from: &Version, to: &Version) -> bool {
+    from.major().is_some() && from.major() == to.major() && program.step(to, from) == Step::Supported
 }
 
 /// Returns the version to which an init container converts the files of PostgreSQL. It is empty if the container does not say.
@@ -130,4 +142,11 @@ pub(super) fn judge_versions(
         Step::NeedsConversion if name == POSTGRESQL.name => (Breaks, rules::needs_pg_upgrade(from, to)),
         Step::NeedsConversion => (EndangersData, rules::needs_conversion(name, from, to)),
     })
+}
+
+/// Returns what the rule `store-version` says about another tag of `image`, as the predicate of a sentence.
+pub fn risk_of_tags(image: &str, from: &str, to: &str) -> Option<String> {
+    let [from, to] = [from, to].map(|tag| ImageRef::parse(&format!("{image}:{tag}")).known());
+    let (from, to) = from.zip(to)?;
+    judge_versions(to.program, &from.version, &to.version, false).map(|(_, fact)| fact.in_one_line())
 }

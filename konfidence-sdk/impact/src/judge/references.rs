@@ -61,7 +61,10 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
         let may_be_installed = target.type_.group.len() < "apps.".len() && surroundings.has_installer(&to.namespace);
         let is_own_kind = !defined.is_empty()
             || matches!(target.type_, Type::CONFIG_MAP | Type::CLAIM | Type::ACCOUNT if to.namespace == release.namespace);
+        let is_of_other_kind =
+            target.type_ == Type::CONFIG_MAP && has(after, &Type::SECRET.named(&to.name).within(&to.namespace));
         let is_likely = near.is_some()
+            || is_of_other_kind
             || (has_none_outside && is_own_kind && !may_be_installed)
             || (comparison.is_protected() && matches!(way, Way::Need));
         let fact = match (way, near) {
@@ -78,7 +81,7 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
 
 fn has(side: &Side<'_>, id: &Id) -> bool {
     let may_be_made = matches!(id.key().type_, Type::SECRET | Type::SERVICE | Type::CONFIG_MAP | Type::ACCOUNT);
-    side.get(id.key()).is_some() || (may_be_made && side.maker(&id.name).is_some())
+    side.get(id.key()).is_some() || (may_be_made && side.maker_of(id.key()).is_some())
 }
 
 /// Returns the edges of one side that lead to no object of it.

@@ -29,9 +29,11 @@ pub struct Pods {
 }
 
 /// What pods take from their node.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct NodeUse {
     pub has_port: bool,
+    /// The ports of the node that it declares, which are all that the scheduler knows.
+    pub(crate) ports: std::collections::BTreeSet<i64>,
     pub has_folder: bool,
 }
 
@@ -83,6 +85,13 @@ impl Pods {
             has_claim_templates: !items(&spec["volumeClaimTemplates"]).is_empty(),
             config,
             node: NodeUse {
+                ports: ports
+                    .clone()
+                    .filter_map(|port| {
+                        port[if pod["hostNetwork"] == true { "containerPort" } else { "hostPort" }].as_i64()
+                    })
+                    .filter(|port| *port > 0)
+                    .collect(),
                 has_port: pod["hostNetwork"] == true || ports.any(|port| port["hostPort"].as_i64() > Some(0)),
                 has_folder: volumes.iter().any(|volume| volume["hostPath"].is_object()),
             },

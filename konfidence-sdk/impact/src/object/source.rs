@@ -1,7 +1,7 @@
 //! Where an object and its fields stand in a file. A document is parsed for that only when a finding asks.
 
 use std::fmt;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::{Arc, OnceLock};
 
 use konfidence_sdk_base::located::{self, Node};
@@ -36,6 +36,12 @@ impl Source {
             start = end;
         }
         if sources.len() == count { sources } else { std::iter::repeat_n(source(0..text.len(), 0), count).collect() }
+    }
+
+    /// Returns the numbers of its lines, from the first that is no comment on. `None`: it stands for several documents.
+    pub(crate) fn lines(&self) -> Option<RangeInclusive<usize>> {
+        let [document] = self.documents() else { return None };
+        Some(self.lines_before + document.line..=self.lines_before + self.text[self.range.clone()].lines().count())
     }
 
     /// Returns the template that Helm names above the document.

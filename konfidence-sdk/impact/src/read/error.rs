@@ -97,6 +97,27 @@ const CAUSES: &[(&str, RefusalClass, &str)] = &[
         "the chart was not found: check its path and the working folder, or its repository, version and credentials",
     ),
     (
+        r"accumulating resources from '(?:https?://|git@|github\.com/)",
+        Unreadable,
+        "a URL in a kustomization cannot be fetched: check it, its `ref` and the network",
+    ),
+    (
+        r#"(?:no matches for Id |no resource matches strategic merge patch ")(\w+)[^/ ]*/([\w-]+)"#,
+        Unreadable,
+        "a patch is for $1 $2, which the overlay does not have: correct the patch's name, or add that object",
+    ),
+    (
+        r"already registered id: (\w+)[^/ ]*/([\w-]+)",
+        Unreadable,
+        "the overlay has $1 $2 twice: remove one, or make it a patch",
+    ),
+    (r"operation does not apply", Unreadable, "a JSON patch has a path that its object lacks: correct that path"),
+    (
+        r"accumulating resources from '([\w./-]+)': evalsymlink failure on '[^']*' : lstat [^:]*: no such file",
+        NotFound,
+        "a kustomization names $1, which does not exist: add that, or correct `resources`",
+    ),
+    (
         r"no such file or directory|unable to find one of 'kustomization",
         NotFound,
         "a file that the command needs does not exist: check its paths and the working folder",

@@ -26,18 +26,62 @@ pub fn read_objects(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
 /// Like [`read_objects`]. For Flux it accepts `${NAME}`, which `postBuild` substitutes.
 #[doc(hidden)]
 pub fn read_objects_for(text: &str, origin: &str, applier: Option<Applier>) -> Result<Vec<Object>, ForecastError> {
-    let mut objects = parse(text, origin)?;
+    let (objects, flaws) = examine(parse(text, origin)?, applier);
+    flaws.into_iter().next().map_or(Ok(objects), |flaw| Err(flaw.error))
+}
+
+/// A part of a text that cannot be applied as it is.
+#[derive(Clone)]
+pub struct Flaw {
+    /// Its place, its cause and its remedy.
+    pub error: ForecastError,
+    /// What stays the same while lines are added above it.
+    pub identity: String,
+    /// Whether some program may still render it.
+    pub is_template: bool,
+}
+
+/// Returns the objects that can be read, and the flaws of the others. A change may repair those (F33).
+pub fn read_leniently(text: &str, origin: &str, applier: Option<Applier>) -> (Vec<Object>, Vec<Flaw>) {
+    match parse(text, origin) {
+        Ok(objects) => examine(objects, applier),
+        Err(error) => {
+            let is_template = is_template(text);
+            let documents = text.split("\n---").filter(|document| !is_template && document.len() < text.len());
+            let mut objects: Vec<_> = documents.flat_map(|document| parse(document, origin)).flatten().collect();
+            for object in &mut objects {
+                object.source = None;
+            }
+            (examine(objects, applier).0, vec![Flaw { error, identity: origin.into(), is_template }])
+        }
+    }
+}
+
+fn is_template(text: &str) -> bool {
+    (text.contains("{{") || text.contains("{%")) && !text.contains("# Source: ")
+}
+
+fn examine(mut objects: Vec<Object>, applier: Option<Applier>) -> (Vec<Object>, Vec<Flaw>) {
     objects.retain(|object| !is_beside_manifests(object));
-    for (index, object) in objects.iter_mut().enumerate() {
+    let mut flaws = Vec::new();
+    let mut number = 0;
+    objects.retain_mut(|object| {
+        number += 1;
         // Argo CD names its hooks so.
         if let (None, Some(prefix)) = (field(object, "name"), field(object, "generateName").map(str::to_owned)) {
             object.edit(|json| json["metadata"]["name"] = prefix.into());
         }
-        if let Some(fault) = fault_of(object, index + 1, applier == Some(Applier::Flux)) {
-            return Err(unreadable(format!("{origin}: {fault}")));
-        }
-    }
-    Ok(objects)
+        let placeholder = placeholder_in(object, number, applier == Some(Applier::Flux));
+        let is_template = placeholder.is_some();
+        let Some(fault) = placeholder.or_else(|| fault_of(object, number)) else { return true };
+        let origin = &object.origin;
+        let lines = object.source.as_ref().filter(|_| !origin.ends_with('/')).and_then(|source| source.lines());
+        let line = lines.map(|lines| format!(":{}", lines.start())).unwrap_or_default();
+        let identity = format!("{origin} {} {is_template}", object.title());
+        flaws.push(Flaw { error: unreadable(format!("{origin}{line}: {fault}")), identity, is_template });
+        is_template && field(object, "name").is_some_and(|name| !has_placeholder(name))
+    });
+    (objects, flaws)
 }
 
 /// Returns whether a file may have objects of Kubernetes, and is not, say, a file of values beside them.
@@ -52,6 +96,10 @@ pub fn has_objects(text: &str) -> bool {
         .lines()
         .find(|line| !line.trim().is_empty() && !line.trim_start().starts_with(['#', '%']) && line.trim_end() != "---");
     let is_plain = first.is_some_and(|line| line.starts_with(char::is_alphabetic));
+    // An object that lacks one of the two must not pass for such a file.
+    if has_key("metadata:") && (has_key("apiVersion:") || has_key("kind:")) {
+        return true;
+    }
     text.contains("apiVersion")
         && text.contains("kind")
         && (!is_plain || (has_key("apiVersion") && has_key("kind")) || text.contains("\n{"))
@@ -65,7 +113,7 @@ fn is_beside_manifests(object: &Object) -> bool {
 }
 
 /// Returns the documents of a text, whatever they hold.
-pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastError> {
+pub(crate) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastError> {
     // A list counts by the number of its objects.
     let is_huge = |document: &str| {
         document.len() >> 20 >= MAX_OBJECT_MIB
@@ -81,7 +129,7 @@ pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
             return unreadable(format!("{origin}: {why}"));
         }
         let place = captured(r"line (\d+)", &why).map(|line| format!(" at line {line}")).unwrap_or_default();
-        let fault = if text.contains("{{") && !text.contains("# Source: ") {
+        let fault = if is_template(text) {
             format!("is no valid YAML{place}, and looks like a template: {RENDER}")
         } else {
             format!("is no valid YAML or JSON{place}: correct it, and keep the messages of its generator out of it")
@@ -108,32 +156,38 @@ fn field<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
 }
 
 /// Returns why the object with this number cannot be applied as it is.
-fn fault_of(object: &Object, number: usize, substitutes: bool) -> Option<String> {
-    let has_placeholder = |text: &str| has_placeholder(text) && !(substitutes && text.contains("${"));
+fn fault_of(object: &Object, number: usize) -> Option<String> {
     let json = object.json();
     if object.group() == "kustomize.config.k8s.io" {
         return Some("it is a kustomization: name its folder, or render it with `kubectl kustomize`".into());
     }
-    if ["apiVersion", "kind"].iter().any(|field| text(&json[field]).is_empty()) {
-        return Some(format!(
-            "document {number} has no apiVersion or no kind, so it is no object of Kubernetes: name rendered manifests only"
-        ));
+    let name = field(object, "name");
+    let subject = || name.map_or(format!("document {number}"), |_| object.title().trim().into());
+    if let Some(missing) = ["apiVersion", "kind"].iter().find(|field| text(&json[field]).is_empty()) {
+        return Some(format!("{} has no {missing}: add that, or name rendered manifests only", subject()));
     }
     let kind = object.kind_name();
     // A misspelt type would pass for that of an operator, about which no rule says anything.
     if !is_type(object.api_version(), kind) {
         return Some(format!(
-            "the apiVersion or the kind of document {number} is misspelt: write them as in `apps/v1` and `Deployment`"
+            "the apiVersion or the kind of {} is misspelt: write them as in `apps/v1` and `Deployment`",
+            subject()
         ));
     }
-    let Some(name) = field(object, "name") else {
-        return Some(match &json["metadata"]["name"] {
-            Value::Object(_) => format!("the name of the {kind} in document {number} is a template: {RENDER}"),
-            Value::Number(_) | Value::Bool(_) => format!("the name of the {kind} in document {number} needs quotes"),
-            _ => format!("the {kind} in document {number} has no metadata.name: add one"),
-        });
-    };
-    let names = [name, field(object, "namespace").unwrap_or_default()];
+    name.is_none().then(|| match &json["metadata"]["name"] {
+        Value::Number(_) | Value::Bool(_) => format!("the name of the {kind} in document {number} needs quotes"),
+        _ => format!("the {kind} in document {number} has no metadata.name: add one"),
+    })
+}
+
+/// Returns what has yet to be rendered in the object with this number.
+fn placeholder_in(object: &Object, number: usize, substitutes: bool) -> Option<String> {
+    let has_placeholder = |text: &str| has_placeholder(text) && !(substitutes && text.contains("${"));
+    let kind = object.kind_name();
+    if object.json()["metadata"]["name"].is_object() {
+        return Some(format!("the name of the {kind} in document {number} is a template: {RENDER}"));
+    }
+    let names = ["name", "namespace"].map(|name| field(object, name).unwrap_or_default());
     if names.into_iter().any(has_placeholder) {
         return Some(format!(
             "the name or the namespace of the {kind} in document {number} has a placeholder: {RENDER}"

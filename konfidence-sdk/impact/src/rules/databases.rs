@@ -90,10 +90,11 @@ declare! {
     fn no_longer_chowned() "loses the init container that sets the owner or the mode of its files", "",
         "keep it, unless the program starts on those files as the volume presents them";
 
-    /// A database gets another image. Once that has written to the files, the earlier image may not read them.
+    /// A database gets another image. Once that has written to the files, the earlier image may not read them. A release within
+    /// one major version that can go back is named only if Konfidence applies it, because its rollback keeps that image.
     StoreImage "store-image" [CannotBeUndone] Files("helm");
-    harmful Set("StatefulSet db", "image: postgres:16.4", "image: postgres:16.10");
-    harmless Set("Deployment web", "image: web:1.4", "image: web:1.5");
+    harmful Set("StatefulSet db", "image: postgres:16.4", "image: pgvector/pgvector:0.8.0-pg16");
+    harmless Set("StatefulSet db", "image: postgres:16.4", "image: postgres:16.10");
     fn other_image(from, to) "goes from {from} to {to}", "", "make a backup first, since an abort or a rollback keeps an image that has started"
         | "make a backup first, since it may be unable to go back";
     fn other_build(image) "gets another build of {image}", "", "make a backup first";

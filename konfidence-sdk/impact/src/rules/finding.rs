@@ -111,6 +111,15 @@ impl Fact {
         Self { help: self.own_help.unwrap_or(self.help), own_help: None, ..self }
     }
 
+    /// Returns its statement with its remedy.
+    pub(crate) fn in_one_line(self) -> String {
+        [self.headline, self.detail, self.help]
+            .into_iter()
+            .filter(|part| !part.is_empty())
+            .collect::<Vec<_>>()
+            .join("; ")
+    }
+
     /// Returns it for a rollback that leaves data behind.
     pub(crate) fn of_rollback(self) -> Self {
         Self { help: "what was written since then stays where it is".into(), ..self }
@@ -122,7 +131,11 @@ impl Fact {
         self
     }
 
-    pub fn about(self, effect: Effect, object: Key<'_>, field: &str) -> Finding {
+    pub fn about(mut self, effect: Effect, object: Key<'_>, field: &str) -> Finding {
+        // It is none of the fact's values, because those are in the hashes of stored acceptances.
+        if self.rule == Rule::FixedField && self.detail.is_empty() && !field.is_empty() {
+            self.headline = format!("{}, `{field}`", self.headline);
+        }
         Finding {
             effect,
             object: object.to_string(),
@@ -268,7 +281,7 @@ impl fmt::Display for Finding {
             return write!(f, "waived: {object} {text} [{rule}]");
         }
         write!(f, "{effect}: {object} {text}")?;
-        if !field.is_empty() {
+        if !field.is_empty() && (*rule != Rule::FixedField || self.headline < text.len()) {
             write!(f, " ({field})")?;
         }
         write!(f, "; {remedy} [{rule}]")

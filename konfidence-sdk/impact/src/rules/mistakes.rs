@@ -30,6 +30,7 @@ declare! {
     fn relative_path() "is invalid", "a path does not begin with a slash", "add one";
     fn no_schedule() "is invalid", "its schedule is no cron expression", "write the minute (0-59), the hour (0-23), the day (1-31), the month (1-12) and the day of the week (0-6)";
     fn violates(field, keyword) "is invalid", "`{field}` violates the `{keyword}` of its CRD", "`kubectl explain` shows what is allowed";
+    fn version_not_served(version) "has the version {version}, which its CRD does not serve", "", "use a version that the CRD has with `served: true`";
     fn no_such_kind(version, release) "has a kind that Kubernetes {release} does not serve in {version}", "", "correct its kind or its apiVersion";
 
     /// An object has a field that its kind does not have, often one at the wrong indentation. kubectl and server-side apply refuse that, and other

@@ -187,3 +187,47 @@ fn a_changed_job_and_a_misspelt_waiver_are_named() {
     );
     assert!(found.unseen.concat().contains("a waiver that is not RULE"), "{:?}", found.unseen);
 }
+
+/// F24, F26
+#[test]
+fn a_fault_is_named_and_a_harmless_edit_is_not() {
+    const CRD: &str =
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ovens.example.com},
+        spec: {group: example.com, names: {kind: Oven}, versions: [{name: v1, served: true}]}}";
+    const OVEN: &str = "{apiVersion: example.com/v1, kind: Oven, metadata: {name: oven, labels: {heat: low}}}";
+    const JOB: &str = "{apiVersion: batch/v1beta1, kind: CronJob, metadata: {name: job}, spec: {schedule: '@daily'}}";
+    const SOURCE: &str = "{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: web-a}}";
+    const ROUTES: &str =
+        "{apiVersion: traefik.io/v1alpha1, kind: Middleware, metadata: {namespace: a--b, name: redirect}}\n---
+{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {namespace: a--b, name: web,
+        annotations: {traefik.ingress.kubernetes.io/router.middlewares: none@kubernetescrd}}}";
+    let on_node = WEB.replace("{containers", "{hostNetwork: true, containers");
+    let with_port = on_node.replace("envFrom", "ports: [{name: A_1, containerPort: 80}], envFrom");
+    let hashed = SECRET.replace("web-a", "web-2bd5t4m8gf");
+    for (objects, from, to, expected) in [
+        (&[CRD, OVEN][..], "served: true", "served: false", "does not serve"),
+        (&[&CRD.replace("true", "false"), OVEN], "low", "high", "does not serve"),
+        (&[JOB], "daily", "hourly", "does not serve in batch/v1beta1"),
+        (&[OVEN], "low", "too high", "`labels` is not allowed"),
+        (&[&OVEN.replace("low", "a b")], "a b", "a c", "`labels` is not allowed"),
+        (&[&OVEN.replace("low", "a b")], "a b", "a b, fan: one", ""),
+        (&[&with_port], "A_1", "A_2", "has a character"),
+        (&[WEB, SOURCE], "secretRef", "configMapRef", "ConfigMap web-a"),
+        (&[&on_node], "web:1", "web:2", ""),
+        (&[&with_port], "web:1", "web:2", "hostPort"),
+        (&[ROUTES], "none", "a-b-redirect", ""),
+        (&[ROUTES], "none", "a-redirect", "Middleware a-redirect"),
+        (&[&hashed], "f}, stringData: {password: one", "g}, stringData: {password: two", ""),
+        (&[&DATABASE.replace(":16", ":17.2"), CLAIM], "17.2", "17.4", ""),
+        (&[DATABASE, CLAIM], "{template", "{serviceName: db, template", "immutable field, `spec.serviceName`"),
+    ] {
+        let before = objects.join("\n---\n");
+        let findings = forecast(Applier::Flux, &[&before], &[&before.replace(from, to)]).findings;
+        let notable = findings
+            .iter()
+            .map(|located| &located.finding)
+            .filter(|finding| konfidence_sdk_impact::rules::is_notable(finding));
+        let said: String = notable.map(|finding| &*finding.text).collect();
+        assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{to}: {said}");
+    }
+}

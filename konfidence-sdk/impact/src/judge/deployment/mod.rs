@@ -43,7 +43,7 @@ pub(crate) fn find(
     let mut surroundings = Surroundings::default();
     surroundings.checks_images = proposal.checks_images;
     surroundings.schemas.minor = proposal.minor;
-    proposal.definitions.iter().for_each(|crd| surroundings.schemas.add(crd));
+    proposal.definitions.iter().for_each(|crd| surroundings.schemas.add(crd, false));
     for (id, change) in &changes {
         if let Some(object) = change.after() {
             surroundings.add(object, &id.namespace, matches!(change.fate, Fate::Created | Fate::Changed));
@@ -120,11 +120,24 @@ impl<'a> Scope<'a> {
             finding.id.namespace = release.namespace.into();
             if let Some(change) = self.change_of(finding) {
                 finding.evidence.push_str(&self.hash_of_content(change));
+                if self.is_between_files && finding.effect <= Effect::Breaks && self.is_about_repair(finding, change) {
+                    finding.effect = Effect::MayFail;
+                }
                 let sides = [&change.entry.wanted, &change.entry.applied, &change.entry.live];
                 sides.into_iter().flatten().take(1).for_each(|object| finding.locate(object));
             }
         }
         report
+    }
+
+    /// Returns whether a finding rests on an earlier name or value that no cluster can have had (F33).
+    fn is_about_repair(&self, finding: &Finding, change: &'a Change) -> bool {
+        let schemas = &self.comparison.surroundings.schemas;
+        let mut repaired = change.before().into_iter().flat_map(|before| schemas.repaired(before, change.after()));
+        repaired.any(|field| {
+            ["metadata.name", "metadata.namespace"].contains(&&*field)
+                || (finding.rule == rules::Rule::FixedField && field.starts_with(&finding.field))
+        })
     }
 
     /// Returns a hash of both sides of an object. What a chart generates is left out (F6).

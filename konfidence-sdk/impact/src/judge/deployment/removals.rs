@@ -22,6 +22,8 @@ struct Sets<'a> {
 struct NewSecrets<'a> {
     keys: Sets<'a>,
     values: Sets<'a>,
+    /// Their names without the hashes of Kustomize.
+    stems: BTreeSet<&'a str>,
 }
 
 pub(super) fn find(scope: &Scope<'_>, report: &mut Report) {
@@ -30,6 +32,7 @@ pub(super) fn find(scope: &Scope<'_>, report: &mut Report) {
     let mut new_secrets = NewSecrets::default();
     for secret in comparison.after.of_kind(Kind::Secret).filter(|secret| comparison.is_new(secret)) {
         let entries = &comparison.after.entries[&secret.key()];
+        new_secrets.stems.extend(without_hash(secret.name()));
         new_secrets.keys.add(entries.keys().copied().collect());
         new_secrets.values.add(entries.values().map(String::as_str).collect());
     }
@@ -42,7 +45,7 @@ pub(super) fn find(scope: &Scope<'_>, report: &mut Report) {
         let Some(object) = change.entry.live.as_deref() else { continue };
         let (effect, fact) = match object.type_() {
             Type::SECRET if change.fate == Fate::Pruned => match loss_of_secret(comparison, object, &new_secrets) {
-                Some(effect) if comparison.after.maker(object.name()).is_some() => {
+                Some(effect) if comparison.after.maker_of(object.key()).is_some() => {
                     (effect, rules::secret_handed_over(deleter, mark))
                 }
                 Some(effect) => (effect, rules::secret_deleted(deleter, mark)),
@@ -82,9 +85,17 @@ fn loss_of_secret(comparison: &Comparison<'_>, secret: &Object, new: &NewSecrets
     }
     let is_edited = new.keys.have(&entries.iter().map(|(key, _)| *key).collect());
     let loses_its_users = before.users(secret.key()).next().is_some() && after.users(secret.key()).next().is_none();
-    let is_replaced = is_edited || loses_its_users || after.maker(secret.name()).is_some();
+    let is_replaced = is_edited || loses_its_users || after.maker_of(secret.key()).is_some();
     let opens_data = before.users(secret.key()).any(|user| user.object.pods.have_claim() && user.object.uses(secret));
+    if !opens_data && without_hash(secret.name()).is_some_and(|stem| new.stems.contains(stem)) {
+        return None;
+    }
     Some(if is_replaced && !opens_data { MayFail } else { EndangersData })
+}
+
+fn without_hash(name: &str) -> Option<&str> {
+    let (stem, hash) = name.rsplit_once('-')?;
+    (hash.len() == 10 && hash.chars().all(|letter| "2456789bcdfghkmt".contains(letter))).then_some(stem)
 }
 
 impl<'a> Sets<'a> {

@@ -25,7 +25,7 @@ pub(super) use self::runner::{Container, Mount, Need, Runner, Variable};
 pub(super) use self::surroundings::Surroundings;
 use crate::object::json::selector;
 use crate::object::view::{Autoscaler, Config, LabelSelector, Port, SecretSource, ServiceSpec};
-use crate::object::{Key, Kind, LabelIndex, Object, Type};
+use crate::object::{Key, Kind, LabelIndex, Object, Property, Type};
 use crate::rules::Names;
 
 /// The texts of each ConfigMap and Secret by their keys.
@@ -50,6 +50,8 @@ pub(super) struct Side<'a> {
     callers: HashMap<String, &'a Object>,
     /// The objects of operators, by the name after which they call their Services and Secrets.
     makers: HashMap<&'a str, &'a Object>,
+    /// The same for those that make nothing but Secrets.
+    secret_sources: HashMap<&'a str, &'a Object>,
     autoscalers: HashMap<Key<'a>, &'a Object>,
 }
 
@@ -80,6 +82,7 @@ impl<'a> Side<'a> {
             users: HashMap::new(),
             callers: HashMap::new(),
             makers: HashMap::new(),
+            secret_sources: HashMap::new(),
             autoscalers: HashMap::new(),
         };
         side.link();
@@ -98,7 +101,9 @@ impl<'a> Side<'a> {
                 self.autoscalers.insert(object.spec::<Autoscaler<'a>>().target(), object);
             } else if object.may_make_objects() {
                 let names = object.spec::<SecretSource<'a>>().names().chain([object.name()]);
-                self.makers.extend(names.map(|name| (name, object)));
+                let is_source = object.has(Property::Early) && !object.has(Property::HoldsData);
+                let makers = if is_source { &mut self.secret_sources } else { &mut self.makers };
+                makers.extend(names.map(|name| (name, object)));
             }
         }
         for (place, runner) in self.runners.iter().enumerate() {
@@ -194,6 +199,12 @@ impl<'a> Side<'a> {
         let of_database = beginnings.chain(name.split('.').skip(1));
         let of_database = of_database.filter_map(|part| self.makers.get(part)).find(|maker| maker.may_hold_data());
         self.makers.get(name).or(of_database).copied()
+    }
+
+    /// Returns the object for which an operator may make `wanted`.
+    pub(super) fn maker_of(&self, wanted: Key<'_>) -> Option<&'a Object> {
+        let source = self.secret_sources.get(wanted.name).filter(|_| wanted.type_ == Type::SECRET);
+        source.copied().or_else(|| self.maker(wanted.name))
     }
 
     pub(super) fn autoscaler(&self, workload: &Object) -> Option<&'a Object> {

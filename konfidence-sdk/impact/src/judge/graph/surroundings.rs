@@ -28,12 +28,13 @@ impl<'a> Surroundings<'a> {
     pub(in crate::judge) fn add(&mut self, object: &'a Object, namespace: &'a str, is_changed: bool) {
         self.names.entry((object.kind_name(), namespace)).or_default().insert(object.name().into());
         if object.kind_name() == "Middleware" {
-            self.names
-                .entry((object.kind_name(), ""))
-                .or_default()
-                .insert(format!("{namespace}-{}", object.name()).into());
+            // Traefik writes one dash for each run of dashes and dots.
+            let words = [namespace, object.name()]
+                .map(|name| name.split(['-', '.']).filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-"));
+            let names = [words.join("-"), format!("{namespace}-{}", object.name())];
+            self.names.entry((object.kind_name(), "")).or_default().extend(names.map(Into::into));
         } else if object.type_() == Type::CRD {
-            self.schemas.add(object);
+            self.schemas.add(object, is_changed);
         } else if object.has(Property::Exposes) {
             for route in routes::of(object, namespace) {
                 self.by_host.entry(route.host).or_default().push(route);

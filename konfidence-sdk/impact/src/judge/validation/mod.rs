@@ -8,6 +8,7 @@ pub(super) mod syntax;
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use jsonschema::error::ValidationErrorKind;
 use jsonschema::{Draft, Validator};
@@ -30,6 +31,8 @@ use crate::rules;
 pub(super) struct Schemas<'a> {
     /// By their kind and version.
     custom: BTreeMap<(Type<'a>, &'a str), Custom<'a>>,
+    /// By kind, the versions that its CRD serves, and whether that CRD changes.
+    served: BTreeMap<Type<'a>, (Vec<&'a str>, bool)>,
     /// The cluster's minor version of Kubernetes.
     pub(super) minor: Option<u32>,
 }
@@ -42,6 +45,7 @@ struct Custom<'a> {
 
 pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
     let schemas = &comparison.surroundings.schemas;
+    find_unserved(comparison, report);
     for (running, wanted) in comparison.changed().filter(|(_, wanted)| !wanted.is_complete() && !wanted.is_encrypted())
     {
         let [earlier, repeated] =
@@ -59,16 +63,22 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
             };
             report.add(effect, wanted, &field, fact);
         }
-        let Some(faults) = schemas.faults_of(wanted) else {
-            report.without_schema.insert(wanted.kind_name().to_owned());
-            continue;
-        };
+        let (faults, has_schema) = schemas.faults_of(wanted);
+        report.without_schema.extend((!has_schema).then(|| wanted.kind_name().to_owned()));
         let known =
-            running.filter(|_| !faults.is_empty()).and_then(|running| schemas.faults_of(running)).unwrap_or_default();
-        for Fault { field, fact, weight } in
-            faults.into_iter().filter(|fault| !known.iter().any(|known| known.is_like(fault)))
-        {
+            running.filter(|_| !faults.is_empty()).map(|running| schemas.faults_of(running).0).unwrap_or_default();
+        for fault in faults {
+            let alike: Vec<_> = known.iter().filter(|known| known.is_like(&fault)).collect();
+            let earlier: Vec<_> = alike.iter().filter_map(|known| Some(known.culprits(running?))).flatten().collect();
+            let is_old = !alike.is_empty() && fault.culprits(wanted).iter().all(|culprit| earlier.contains(culprit));
+            // No change of an object arrives if its version is not served, however long it has had that.
+            if is_old && (fault.field != "apiVersion" || running.is_some_and(Object::is_live)) {
+                continue;
+            }
+            let Fault { field, fact, weight } = fault;
             let is_certain = match weight {
+                // The cluster has lived with it, so it may be older or have another CRD.
+                _ if is_old || (!alike.is_empty() && schemas.served.contains_key(&wanted.type_())) => false,
                 Weight::Certain => true,
                 Weight::Doubtful => false,
                 Weight::UnknownKind => {
@@ -97,9 +107,31 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
     }
 }
 
+/// Finds the objects whose CRD does not serve their version, if either of the two changes.
+fn find_unserved(comparison: &Comparison<'_>, report: &mut Report) {
+    for wanted in comparison.after.all().filter(|wanted| !wanted.is_complete()) {
+        let Some((versions, is_changed)) = comparison.surroundings.schemas.served.get(&wanted.type_()) else {
+            continue;
+        };
+        let version = wanted.api_version().rsplit('/').next().unwrap_or_default();
+        if !versions.contains(&version)
+            && (*is_changed || comparison.before.get(wanted.key()).is_none_or(|running| running.is_changed_by(wanted)))
+        {
+            // A CRD that is not applied with it may be older than the cluster's.
+            let effect = if *is_changed && !comparison.is_protected() { Refused } else { MayFail };
+            report.add(effect, wanted, "apiVersion", rules::version_not_served(version));
+        }
+    }
+}
+
 impl<'a> Schemas<'a> {
-    pub(super) fn add(&mut self, crd: &'a Object) {
-        for version in items(&crd.json()["spec"]["versions"]) {
+    pub(super) fn add(&mut self, crd: &'a Object, is_changed: bool) {
+        let versions = items(&crd.json()["spec"]["versions"]);
+        let served = versions.iter().filter(|version| version["served"] != false).map(|version| text(&version["name"]));
+        if !versions.is_empty() {
+            self.served.insert(crd.spec::<Definition<'a>>().defined(), (served.collect(), is_changed));
+        }
+        for version in versions {
             if let Some(json) = version["schema"].get("openAPIV3Schema") {
                 self.custom.insert(
                     (crd.spec::<Definition<'a>>().defined(), text(&version["name"])),
@@ -109,8 +141,17 @@ impl<'a> Schemas<'a> {
         }
     }
 
-    /// Returns `None` if its kind has no schema.
-    fn faults_of(&self, object: &'a Object) -> Option<Vec<Fault>> {
+    /// Returns the fields for which a server has refused `before`, and which are valid or gone afterwards.
+    pub(super) fn repaired(&self, before: &'a Object, after: Option<&'a Object>) -> Vec<String> {
+        let refused = self.faults_of(before).0.into_iter().filter(|fault| matches!(fault.weight, Weight::Certain));
+        let stays = |field: &String| {
+            after.is_some_and(|after| self.faults_of(after).0.iter().any(|fault| fault.field == *field))
+        };
+        refused.map(|fault| fault.field).filter(|field| !stays(field)).collect()
+    }
+
+    /// Returns its faults, and whether its kind has a schema. Without one, only its metadata is validated.
+    fn faults_of(&self, object: &'a Object) -> (Vec<Fault>, bool) {
         let shipped = Document::shipped();
         let mut walk = Walk::new(object);
         if let Some(schema) = shipped.of(object) {
@@ -122,15 +163,17 @@ impl<'a> Schemas<'a> {
                 rules::no_such_kind(object.api_version(), format!("1.{SHIPPED_MINOR}")),
             );
         } else {
-            let Some(custom) = self.custom.get(&(object.type_(), object.api_version().rsplit('/').next()?)) else {
-                let versions: Vec<_> = self
-                    .custom
-                    .keys()
-                    .filter(|(type_, _)| *type_ == object.type_())
-                    .map(|(_, version)| *version)
-                    .collect();
-                walk.add("apiVersion", Weight::Doubtful, rules::not_one_of("apiVersion", versions.join(", ")));
-                return (!versions.is_empty()).then_some(walk.faults);
+            let Some(custom) =
+                self.custom.get(&(object.type_(), object.api_version().rsplit('/').next().unwrap_or_default()))
+            else {
+                static OPEN: LazyLock<Schema> = LazyLock::new(Schema::default);
+                walk.object(shipped.around(&OPEN));
+                // The kind may be that of an aggregated API server, which has its own rules for names.
+                walk.faults
+                    .iter_mut()
+                    .filter(|fault| fault.field == "metadata.name")
+                    .for_each(|fault| fault.weight = Weight::Doubtful);
+                return (walk.faults, self.served.contains_key(&object.type_()));
             };
             let (schema, validator) = custom.compiled.get_or_init(|| {
                 let options = jsonschema::options().with_draft(Draft::Draft4).should_validate_formats(false);
@@ -146,7 +189,7 @@ impl<'a> Schemas<'a> {
                     .filter_map(|error| fault_of(&error, custom.json)),
             );
         }
-        Some(walk.faults)
+        (walk.faults, true)
     }
 }
 

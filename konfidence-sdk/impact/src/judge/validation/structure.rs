@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{checks, syntax};
 use crate::object::guess::nearest;
-use crate::object::json::{fields, spelling};
+use crate::object::json::{fields, pointer_of, spelling};
 use crate::object::{Object, Type, is_unknown};
 use crate::read::openapi::Field;
 use crate::rules::{self, Fact};
@@ -44,6 +44,25 @@ impl Fault {
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let [own, others] = [self, other].map(|fault| fault.field.chars().filter(|letter| !letter.is_ascii_digit()));
         self.fact == other.fact && own.eq(others)
+    }
+
+    /// Returns what is wrong in its field: a scalar, or the entries of a map that are not allowed.
+    pub(super) fn culprits(&self, object: &Object) -> Vec<String> {
+        let has_free_values = ["annotations", "data"].iter().any(|name| self.field.ends_with(name));
+        let has_labels = ["labels", "nodeSelector", "selector"].iter().any(|name| self.field.ends_with(name));
+        match object.json().pointer(&pointer_of(&self.field)) {
+            _ if matches!(self.weight, Weight::UnknownField) => Vec::new(),
+            None | Some(Value::Array(_)) => Vec::new(),
+            Some(Value::Object(members)) => {
+                let keys = members.keys().filter(|key| (has_labels || has_free_values) && !syntax::is_label_key(key));
+                let values = members
+                    .values()
+                    .filter_map(Value::as_str)
+                    .filter(|value| has_labels && !syntax::is_label_value(value));
+                keys.cloned().chain(values.map(str::to_owned)).collect()
+            }
+            Some(scalar) => vec![spelling(scalar)],
+        }
     }
 }
 
