@@ -68,7 +68,9 @@ pub(super) async fn list(
     query: AnyQuery<'_>,
     at: Option<&str>,
 ) -> Result<(Vec<Entry>, String), StoreError> {
-    let mut params = ListParams::default().limit(page_size(kind));
+    // A project with apps has thousands of these, which are small and which the caller keeps anyway.
+    let is_numerous = ["VectorPromotion", "VectorPromotionConfig"].contains(&&*kind.name());
+    let mut params = ListParams::default().limit(if is_numerous { 5000 } else { page_size(kind) });
     if let Some(version) = at {
         params = params.at(version).matching(VersionMatch::Exact);
     }

@@ -10,9 +10,9 @@ use super::kind::{AnyContent, AnyKey, Kind, Parsed, Trim};
 use super::packed::{LONGEST, Packed, Packer};
 
 /// Number of objects up to which a cache keeps all of them parsed as well.
-pub(super) const PARSED: usize = 2048;
+pub(super) const PARSED: usize = 512;
 
-/// Number of objects that a larger cache keeps parsed: enough for 64 workers that each read eleven promotions.
+/// A larger cache keeps a quarter of its objects parsed, up to this number: enough for 64 workers that each read eleven promotions.
 const RECENT: usize = 768;
 
 enum Form {
@@ -130,7 +130,7 @@ impl<N> Shelf<N> {
     fn note_recent(&self, key: &AnyKey) {
         let mut recent = self.recent.borrow_mut();
         recent.push_back(key.clone());
-        let kept = if self.entries.len() <= PARSED { PARSED } else { RECENT };
+        let kept = if self.entries.len() <= PARSED { PARSED } else { RECENT.min(self.entries.len() / 4) };
         let surplus = recent.len().saturating_sub(kept);
         for (form, _) in recent.drain(..surplus).filter_map(|oldest| self.entries.get(&oldest)) {
             let form = &mut *form.borrow_mut();

@@ -1,6 +1,7 @@
 //! One run of `git`, and what its failure means.
 
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -72,6 +73,15 @@ async fn drain(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
     bytes
 }
 
+/// Returns the path of git. With a bare name and a cleared environment, each start would copy this process's page tables.
+fn program() -> PathBuf {
+    let is_program = |file: &PathBuf| {
+        file.is_absolute() && file.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
+    };
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).map(|folder| folder.join("git")).find(is_program).unwrap_or_else(|| "git".into())
+}
+
 /// Returns the output, or git's own failure. The outer error means that git was not run to its end.
 pub(super) async fn run(
     remote: &Remote,
@@ -79,7 +89,7 @@ pub(super) async fn run(
     arguments: &[&str],
     input: &str,
 ) -> Result<Result<String, GitError>, GitError> {
-    let mut command = Command::new("git");
+    let mut command = Command::new(program());
     command.args(arguments).current_dir(folder).env_clear().kill_on_drop(true).process_group(0);
     command.envs(INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
     command.envs([

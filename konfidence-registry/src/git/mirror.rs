@@ -50,6 +50,10 @@ pub(super) struct Mirror {
     outage: Option<(Instant, GitError)>,
     /// What each path is in the commits in which it was looked up last, newest first.
     lookups: BTreeMap<String, Vec<(String, Lookup)>>,
+    /// The commit in which a path had to be looked up last.
+    last_lookup: String,
+    /// The last history that was read, with its two ends. One commit of a bot can make every app ask for it.
+    last_log: Option<([String; 2], Vec<LoggedCommit>)>,
     /// The object ids and the texts of each path that were read last, newest first. A release reads two versions.
     texts: BTreeMap<String, Vec<(String, String)>>,
     /// The size of the texts that were read and are no longer kept. The clone still has them.
@@ -77,6 +81,8 @@ impl Mirror {
             deepened: BTreeSet::new(),
             outage: None,
             lookups: BTreeMap::new(),
+            last_lookup: String::new(),
+            last_log: None,
             texts: BTreeMap::new(),
             garbage: 0,
         }
@@ -163,11 +169,20 @@ impl Mirror {
 
     /// Looks up those of `paths` that are not known for `commit` yet.
     async fn look_up(&mut self, commit: &str, paths: &[String]) -> Result<(), GitError> {
-        let unknown: Vec<_> = paths.iter().filter(|path| self.lookup(commit, path).is_none()).collect();
-        for paths in unknown.chunks(MAX_PATHS) {
+        let is_unknown = |path: &&String| self.lookup(commit, path).is_none();
+        let mut unknown: BTreeSet<_> = paths.iter().filter(is_unknown).cloned().collect();
+        if unknown.is_empty() {
+            return Ok(());
+        }
+        // A commit that two callers ask for in a row is a new head, which all stages are about to read.
+        if self.last_lookup == commit {
+            unknown.extend(self.lookups.keys().filter(is_unknown).cloned());
+        }
+        self.last_lookup = commit.into();
+        for paths in Vec::from_iter(unknown).chunks(MAX_PATHS) {
             let wanted: BTreeSet<_> = paths.iter().flat_map(|path| ancestry(path)).collect();
             let entries = self.tree("-zt", commit, &Vec::from_iter(wanted)).await?;
-            for &path in paths {
+            for path in paths {
                 let lookup = match ancestry(path).find(|part| entries.get(*part).is_some_and(|(mode, _)| is_link(mode)))
                 {
                     Some(link) => Err(GitError::Refused(format!(
@@ -229,6 +244,9 @@ impl Mirror {
 
     pub(super) async fn log(&mut self, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         [from, to].into_iter().try_for_each(require_id)?;
+        if let Some((_, commits)) = self.last_log.as_ref().filter(|(ends, _)| *ends == [from, to]) {
+            return Ok(commits.clone());
+        }
         let depth = format!("--depth={}", MAX_LOG + 1);
         if !self.deepened.contains(from) || !self.deepened.contains(to) {
             self.git(&[&FETCH[..], &[&depth, from, to]].concat(), "").await?;
@@ -259,6 +277,7 @@ impl Mirror {
         });
         let commits: Vec<_> = commits.collect();
         self.commits.extend(commits.iter().map(|commit| commit.id.clone()));
+        self.last_log = Some(([from, to].map(str::to_owned), commits.clone()));
         Ok(commits)
     }
 

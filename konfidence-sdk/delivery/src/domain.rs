@@ -113,11 +113,11 @@ impl Domain for Delivery {
         kinds.kind(namespace.reading_metadata(&[""]).indexed([claims::NAMESPACES_BY_PARENT]));
 
         let version = Row::<StageVersion>::watched(affected::by_child).indexed([affected::by_stage_name()]);
-        kinds.kind(version.verbs([Get, Create, Delete]).writing_status());
+        kinds.kind(version.packed().verbs([Get, Create, Delete]).writing_status());
         let deployment = Row::<VectorDeployment>::watched(|read, it| Box::pin(affected::by_deployment(read, it)));
-        kinds.kind(deployment.verbs([Get, Create]).writing_status());
+        kinds.kind(deployment.packed().verbs([Get, Create]).writing_status());
         let activation = Row::<VectorActivation>::watched(affected::by_child).indexed([affected::by_stage_name()]);
-        kinds.kind(activation.verbs([Get, Create, Delete]).writing_status());
+        kinds.kind(activation.packed().verbs([Get, Create, Delete]).writing_status());
         let target = Row::<DeploymentTarget>::watched(|read, it| Box::pin(affected::by_target(read, it)));
         kinds.kind(target.indexed([affected::TARGETS_BY_GATEWAY]).writing_status());
 
