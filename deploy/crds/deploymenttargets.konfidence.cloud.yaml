@@ -92,6 +92,12 @@ spec:
                       Makes this the target of one app among many. It then serves only the Stage of its own name, which adopts the commits of
                       other writers.
                     properties:
+                      changes:
+                        description: >-
+                          An HTTPS page with the changes of the app's source code, in which
+                          `{component}`, `{from}` and `{to}` are replaced.
+                        maxLength: 500
+                        type: string
                       clusters:
                         description: "The clusters that each have to show a version. Absent: `in-cluster`, which is that of the controllers."
                         items:

@@ -239,14 +239,31 @@ function bodyOf(form) {
  * @param {HTMLFormElement} form
  * @param {string} path
  */
-async function post(form, path) {
+async function post(form, path, etag = form.closest("dialog")?.dataset.etag) {
   // The token is asked for now: it is in no page, and another tab may have begun a new session.
   const me = await fetch("/konfidence/v1/me");
   if (!me.ok) return me;
   const headers = new Headers({ "Content-Type": "application/json", "X-CSRF-Token": (await me.json()).csrf ?? "" });
-  const etag = form.closest("dialog")?.dataset.etag;
   if (etag) headers.set("If-Match", `"${etag}"`);
   return fetch(path, { method: "POST", headers, body: JSON.stringify(bodyOf(form)) });
+}
+
+/**
+ * Sends the form to the path of each box that is ticked. One that is refused does not hold up the others.
+ * @param {HTMLFormElement} form
+ * @param {HTMLInputElement[]} boxes
+ */
+async function postEach(form, boxes) {
+  const ticked = boxes.filter((box) => box.checked);
+  const refusals = [];
+  for (const box of ticked) {
+    const response = await post(form, box.value, box.dataset.etag);
+    if (response.ok) box.checked = false;
+    else refusals.push(`${box.parentElement?.textContent}: ${(await response.json()).detail}`);
+  }
+  form.dataset.done = `${ticked.length - refusals.length} of ${boxes.length} approved.`;
+  const detail = ticked.length === 0 ? "nothing is ticked" : `${refusals.join("; ")}. ${form.dataset.done}`;
+  return Response.json({ detail }, { status: ticked.length > 0 && refusals.length === 0 ? 200 : 409 });
 }
 
 /**
@@ -259,7 +276,8 @@ async function send(form, path) {
   isSending = true;
   enableActions();
   try {
-    const response = await post(form, path);
+    const boxes = [...form.querySelectorAll("input")].filter((box) => box.name === "each.promotion");
+    const response = await (boxes.length > 0 ? postEach(form, boxes) : post(form, path));
     const answer = await response.json();
     const { then } = form.dataset;
     if (then !== undefined && (response.ok || !dialog)) {

@@ -88,7 +88,7 @@ impl Decision {
     }
 }
 
-/// Returns the decisions in `projects` and in upgrades, in no order.
+/// Returns the decisions in `projects` and in upgrades. Those of a flow follow each other, newest first.
 pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<Decision>> {
     let mut decisions = Vec::new();
     let may =
@@ -129,6 +129,14 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
         }
     }
     Ok(decisions)
+}
+
+/// Returns the [`decisions`] that a page shows: of each flow, only the newest candidate that is worth a look.
+pub(crate) async fn newest(call: &Call, projects: &[String]) -> Answer<Vec<Decision>> {
+    let mut all = decisions(call, projects).await?;
+    all.retain(|decision| !matches!(decision, Decision::Promotion(flow, promotion) if flow.is_futile(promotion)));
+    all.dedup_by(|older, newer| matches!((older, newer), (Decision::Promotion(one, _), Decision::Promotion(other, _)) if Arc::ptr_eq(one, other)));
+    Ok(all)
 }
 
 /// Returns the steps of a project's rollouts that need an approver.

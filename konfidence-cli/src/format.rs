@@ -122,6 +122,39 @@ pub(crate) fn markdown_block(language: &str, lines: &[String], limit: usize, com
 /// Formats a table as kubectl does: columns below upper-case headers, without lines.
 #[cfg(feature = "full")]
 pub(crate) fn columns(headers: &[String], rows: &[Vec<String>]) -> String {
+    table(headers, rows).trim_fmt()
+}
+
+/// Number of columns that a report fills.
+#[cfg(feature = "full")]
+pub(crate) const WIDTH: u16 = 100;
+
+/// Escapes a line, and breaks it to [`WIDTH`]. A command in backquotes stays whole, so that it can be copied.
+#[cfg(feature = "full")]
+pub(crate) fn wrapped(text: &str) -> String {
+    let text = OneLine(text).to_string();
+    let mut is_quoted = false;
+    let words = text.split(|letter| {
+        is_quoted ^= letter == '`';
+        letter == ' ' && !is_quoted
+    });
+    let mut lines: Vec<String> = Vec::new();
+    for word in words {
+        // A CI system would take a line that begins so for a command.
+        let may_begin = !word.is_empty() && !word.starts_with([':', '#']);
+        match lines.last_mut() {
+            Some(last) if !may_begin || last.chars().count() + word.chars().count() < WIDTH.into() => {
+                last.extend([" ", word]);
+            }
+            Some(_) => lines.push(format!("    {word}")),
+            None => lines.push(word.into()),
+        }
+    }
+    lines.join("\n")
+}
+
+#[cfg(feature = "full")]
+pub(crate) fn table(headers: &[String], rows: &[Vec<String>]) -> Table {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(headers.iter().map(|header| first_line(&header.to_uppercase())));
@@ -129,7 +162,7 @@ pub(crate) fn columns(headers: &[String], rows: &[Vec<String>]) -> String {
     for column in table.column_iter_mut() {
         column.set_padding((0, 3));
     }
-    table.trim_fmt()
+    table
 }
 
 /// Returns the version of `vector` if its component is `usual`, else the whole vector: a version alone would hide that

@@ -36,7 +36,9 @@ pub(crate) async fn config_for_retry(cluster: &Cluster, name: &str, failure: Fai
 
 /// Names the waiting promotions, if `name` is that of a config.
 pub(crate) async fn config_for_promotion(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
-    let Some(key) = mistaken_config(cluster, name, &failure).await else { return failure };
+    let Some(key) = mistaken_config(cluster, name, &failure).await else {
+        return Box::pin(app_for_promotion(cluster, name, failure)).await;
+    };
     let Ok(explanation) = cluster.promotions().explain(&key).await else { return failure };
     let waiting = explanation.about("promotion").filter(|it| it.about("wait").any(|wait| wait.reason == "Approval"));
     let names: Vec<_> = waiting.filter_map(|it| Some(&*it.object.as_ref()?.name)).take(MAX_NAMED).collect();
@@ -48,6 +50,19 @@ pub(crate) async fn config_for_promotion(cluster: &Cluster, name: &str, failure:
         newest => format!("name one that waits for approval; the newest are {}", newest.join(", ")),
     };
     Failure::NotFound(format!("{key} is a config, not a promotion: {remedy}"))
+}
+
+async fn app_for_promotion(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
+    if matches!(failure, Failure::NotFound(_)) && has_app(cluster, name).await == Some(true) {
+        return Failure::NotFound(format!("{name} is an app, not a promotion: add its stage with --to"));
+    }
+    failure
+}
+
+/// Returns whether the table of versions has `app`. `None`: there is no such table.
+pub(crate) async fn has_app(cluster: &Cluster, app: &str) -> Option<bool> {
+    let table = cluster.in_project(async |project| project.versions().await).await.ok()??;
+    Some(table.rows.iter().any(|row| row.name.split('/').next() == Some(app)))
 }
 
 /// Returns a warning if a config of the command's namespace shows that no controller works on it.

@@ -4,6 +4,7 @@ use clap::{Args, ValueEnum};
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
 use konfidence_sdk::application::services::Provenance;
 use konfidence_sdk::history::{Unit, outcome, serving_at};
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::store::{ObjectStore, StoreError};
 use konfidence_sdk::text::OneLine;
@@ -167,22 +168,23 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
     let mut events = events.iter().peekable();
     let line_of = |(when, text): &(Option<Time>, String)| format!("{}   {}", time(when.as_ref()), OneLine(text));
     let usual = rows.first().and_then(|row| split_vector(&row.release.vector)).map(|(component, _)| component);
+    // A release through git is named by its changes.
+    let is_through_git =
+        rows.iter().any(|row| !row.release.changes.is_empty() || Versions::in_name(&row.release.vector).is_some());
     let cells = |Row { outcome, release: it, .. }: &Row<'_>| {
-        let (promoted, served, approvers) =
-            (time(it.promoted_at.as_ref()), time(it.served_at.as_ref()), it.approved_by.join(", "));
-        [
-            &promoted,
-            version(&it.vector, usual),
-            version(&it.previous, usual),
-            outcome,
-            &served,
-            &it.requested_by,
-            &approvers,
-        ]
-        .map(str::to_owned)
-        .to_vec()
+        let own = version(&it.vector, usual).to_owned();
+        let names = match Versions::in_name(&it.vector) {
+            _ if !is_through_git => vec![own, version(&it.previous, usual).into()],
+            _ if !it.changes.is_empty() => vec![it.changes.clone()],
+            versions => vec![versions.map_or(own, |versions| versions.to_string())],
+        };
+        let rest =
+            vec![(*outcome).into(), time(it.served_at.as_ref()), it.requested_by.clone(), it.approved_by.join(", ")];
+        [vec![time(it.promoted_at.as_ref())], names, rest].concat()
     };
-    let headers = ["promoted", "version", "before", "outcome", "served", "asked by", "approved by"].map(str::to_owned);
+    let names: &[_] = if is_through_git { &["release"] } else { &["version", "before"] };
+    let headers = [&["promoted"], names, &["outcome", "served", "asked by", "approved by"]].concat();
+    let headers: Vec<_> = headers.into_iter().map(str::to_owned).collect();
     let table = columns(&headers, &rows.iter().map(cells).collect::<Vec<_>>());
     let mut lines: Vec<_> = table.lines().take(1).map(str::to_owned).collect();
     for (line, Row { release, origin, .. }) in table.lines().skip(1).zip(rows) {

@@ -2,6 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use konfidence_sdk::policy::{StageName, has_rollout};
+use konfidence_sdk::project::versions::internal::is_through_git;
 use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
@@ -106,7 +107,12 @@ impl OutcomeArgs {
         } else {
             [message].iter().chain(remarks).try_for_each(say)?;
             let Some(waited) = self.wait.run(cluster, &name).await else { return Ok(()) };
-            say(format!("promotion {}/{name} succeeded: {}", cluster.namespace, waited.end?))?;
+            let end = waited.end?;
+            if cluster.policies().stage(&stage).await.is_ok_and(|stage| is_through_git(&stage)) {
+                say(format!("the release to {stage} has begun"))?;
+            } else {
+                say(format!("promotion {}/{name} succeeded: {end}", cluster.namespace))?;
+            }
         }
         let written = cluster.policies().stage(&stage).await;
         // In place a release can fail without any policy, so a wait that ended here would report a wrong success.

@@ -6,6 +6,7 @@ use clap::Args;
 use futures::TryFutureExt;
 use konfidence_sdk::git::project::versions_in_name;
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::{Endorsed, Request};
 use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_sdk::store::Key;
@@ -15,6 +16,7 @@ use kube::ResourceExt;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
+use crate::git::candidate::CandidateArgs;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 use crate::policy::{self, Subject};
@@ -27,12 +29,15 @@ use crate::{application, hints, name};
 /// With run/NAME this is `konfidence upgrade approve`, and with preparation/NAME `konfidence pipeline approve`.
 #[derive(Args)]
 pub(crate) struct Approve {
-    /// The promotion
+    /// The promotion, or with --to the app
     #[arg(value_parser = name::promotion)]
     name: String,
 
+    #[command(flatten)]
+    candidate: CandidateArgs,
+
     /// Approve only if the promotion is for this vector, or for a vector of this version
-    #[arg(long, value_parser = name::vector_or_version)]
+    #[arg(long, conflicts_with = "to", value_parser = name::vector_or_version)]
     vector: Option<String>,
 
     /// A text that is stored with it
@@ -47,16 +52,25 @@ impl Approve {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
-        let (approved, caller) =
-            approve(&cluster, &self.name, self.vector.as_deref(), self.comment.as_deref().unwrap_or_default()).await?;
+        let review = self.candidate.exactly(&cluster, &self.name).await?;
+        let name = review.as_ref().map_or(&self.name, |review| &review.promotion);
+        let vector = review.as_ref().map(|review| &*review.vector).or(self.vector.as_deref());
+        let (approved, caller) = approve(&cluster, name, vector, self.comment.as_deref().unwrap_or_default()).await?;
         let again = if approved.changed { "" } else { " already, and a vote counts once" };
-        let message = format!("promotion {}/{} approved by {caller}{again}", cluster.namespace, self.name);
+        let message = format!("{} approved by {caller}{again}", subject(&cluster, name, review.as_ref()));
         let stage = StageName::target_of(&approved.promotion);
         let mut remarks = policy::remarks(&approved);
         remarks.extend(approved.warnings.iter().map(|warning| format!("warning: {warning}")));
         remarks.extend(application::lines_of_origin(&cluster, &stage, &approved.promotion.spec.vector).await);
         self.outcome.report_with(&cluster, &approved.promotion, message, &remarks).await
     }
+}
+
+/// Names a promotion as its user has named it.
+fn subject(cluster: &Cluster, name: &str, review: Option<&Review>) -> String {
+    review.map_or(format!("promotion {}/{name}", cluster.namespace), |review| {
+        format!("{} for {}", review.title, review.stage)
+    })
 }
 
 /// Approves the promotion `name`; returns it and the caller.
@@ -77,9 +91,12 @@ pub(crate) async fn approve(
 /// With preparation/NAME this is `konfidence pipeline reject`.
 #[derive(Args)]
 pub(crate) struct Reject {
-    /// The promotion
+    /// The promotion, or with --to the app
     #[arg(value_parser = name::promotion)]
     name: String,
+
+    #[command(flatten)]
+    candidate: CandidateArgs,
 
     /// Why, readable by everyone
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
@@ -93,8 +110,10 @@ impl Reject {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.result.cluster.connect().await?;
-        let (rejected, caller) = reject(&cluster, &self.name, &self.reason).await?;
-        let message = format!("promotion {}/{} rejected by {caller}", cluster.namespace, self.name);
+        let review = self.candidate.find(&cluster, &self.name).await?;
+        let name = review.as_ref().map_or(&self.name, |review| &review.promotion);
+        let (rejected, caller) = reject(&cluster, name, &self.reason).await?;
+        let message = format!("{} rejected by {caller}", subject(&cluster, name, review.as_ref()));
         self.result.report(&*rejected, message)
     }
 }

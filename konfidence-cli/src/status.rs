@@ -4,7 +4,12 @@ use clap::Args;
 use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::delivery::{release_steps, stage_reports};
 use konfidence_sdk::kernel::{Fact, FactState};
+use konfidence_sdk::policy::Policies;
 use konfidence_sdk::policy::{GateState, StageGates};
+use konfidence_sdk::project::Project;
+use konfidence_sdk::project::versions::VersionTable;
+use konfidence_sdk::project::versions::internal::Listing;
+use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
@@ -12,15 +17,14 @@ use konfidence_sdk::store::{ObjectStore, Query, StoreError};
 use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
-use konfidence_types::deployer::DeployerReason::ChangedInGit;
-use konfidence_types::git::{COMMIT, UNREADY};
+
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::pushes::Origin;
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
 
 use crate::agents::anchored;
 use crate::application::origins;
-use crate::cluster::ClusterArgs;
+use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, complain, data, say, say_lines, version};
 use crate::{hints, wording};
@@ -39,6 +43,14 @@ pub(crate) struct Status {
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 
+    /// Show every project; as data, that is a list
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
+
+    /// Also show the apps that are the same in all stages
+    #[arg(long)]
+    all: bool,
+
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -51,13 +63,19 @@ struct Printed {
     policies: Vec<StageGates>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     origins: Vec<Origin>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    versions: Option<VersionTable>,
 }
 
 impl Status {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.cluster.connect().await?;
-        let overview = cluster.promotions().overview(&cluster.namespace).await;
+        if self.all_namespaces {
+            return Box::pin(self.of_all_projects(cluster)).await;
+        }
+        let store = Listing::over(cluster.store.clone());
+        let overview = overview(&cluster, &store).await;
         if overview.as_ref().ok().is_none_or(|overview| overview.chains.is_empty())
             && !matches!(overview, Err(StoreError::Unavailable { .. }))
         {
@@ -66,7 +84,7 @@ impl Status {
                 return anchored::print(&cluster, &anchors, self.output).await;
             }
         }
-        let mut overview = match overview {
+        let overview = match overview {
             Ok(overview) => overview,
             Err(error) => return Err(anchored::redirect(&cluster, cluster.read_failure(error)).await),
         };
@@ -79,18 +97,61 @@ impl Status {
         if serving.any(|serving| serving.has_application) {
             hints::absent_controllers(&cluster).await.into_iter().for_each(complain);
         }
-        let policies = match cluster.policies().overview(&cluster.namespace).await {
-            // Roles from before policies cannot read them.
-            Err(StoreError::Forbidden { .. }) => Vec::new(),
-            policies => policies.map_err(|error| cluster.read_failure(error))?,
+        let printed = Printed::read(&cluster, store, overview).await?;
+        crate::git::apps::notes_on_checkout(&cluster).await.into_iter().flatten().for_each(complain);
+        match self.output {
+            Some(format) => format.print(&printed),
+            None => printed.show(&cluster, self.all).await,
+        }
+    }
+
+    async fn of_all_projects(self, mut cluster: Cluster) -> Result<(), Failure> {
+        let landscapes = match cluster.store.list(&Query::<konfidence_types::Landscape>::all()).await {
+            Err(StoreError::Forbidden { .. }) => {
+                return Err(Failure::Refused(
+                    "-A needs the permission to list landscapes in all namespaces: name a project with -n".into(),
+                ));
+            }
+            listed => listed.map_err(|error| cluster.read_failure(error))?.items,
         };
+        let mut projects: Vec<_> =
+            landscapes.iter().filter_map(|landscape| landscape.metadata.namespace.clone()).collect();
+        projects.dedup();
+        if projects.is_empty() {
+            complain("no namespace has a Landscape, so there is no project");
+        }
+        let mut all = Vec::new();
+        for (place, project) in projects.into_iter().enumerate() {
+            cluster.namespace = project;
+            let store = Listing::over(cluster.store.clone());
+            let overview = overview(&cluster, &store).await.map_err(|error| cluster.read_failure(error))?;
+            let printed = Printed::read(&cluster, store, overview).await?;
+            if self.output.is_some() {
+                all.push(printed);
+            } else {
+                data(format!("{}project {}", if place > 0 { "\n" } else { "" }, cluster.namespace))?;
+                printed.show(&cluster, self.all).await?;
+            }
+        }
+        self.output.map_or(Ok(()), |format| format.print(&all))
+    }
+}
+
+async fn overview(cluster: &Cluster, store: &Listing) -> Result<Overview, StoreError> {
+    Promotions::over(store.clone()).with_clock(cluster.clock.clone()).overview(&cluster.namespace).await
+}
+
+impl Printed {
+    async fn read(cluster: &Cluster, store: Listing, overview: Overview) -> Result<Self, Failure> {
+        let policies =
+            match Policies::over(store.clone()).with_clock(cluster.clock.clone()).overview(&cluster.namespace).await {
+                // Roles from before policies cannot read them.
+                Err(StoreError::Forbidden { .. }) => Vec::new(),
+                policies => policies.map_err(|error| cluster.read_failure(error))?,
+            };
         // A policy with a misspelt target belongs to no stage, and only the controller knows its servers.
-        for policy in cluster
-            .store
-            .list(&Query::<StagePolicy>::within(&cluster.namespace))
-            .await
-            .map(|it| it.items)
-            .unwrap_or_default()
+        for policy in
+            store.list(&Query::<StagePolicy>::within(&cluster.namespace)).await.map(|it| it.items).unwrap_or_default()
         {
             let lost = policy.conditions().iter().filter(|it| {
                 it.status == "False"
@@ -100,18 +161,23 @@ impl Status {
                 complain(format!("warning: policy {}: {}", kube::ResourceExt::name_any(&*policy), it.message));
             });
         }
-        crate::git::apps::notes_on_checkout(&cluster).await.into_iter().flatten().for_each(complain);
-        let origins = origins::stored(&cluster).await;
-        if let Some(format) = self.output {
-            return format.print(&Printed { overview, policies, origins });
+        let versions = Project::open(store, &cluster.namespace).with_clock(cluster.clock.clone()).versions().await?;
+        Ok(Self { overview, policies, origins: origins::stored(cluster).await, versions })
+    }
+
+    async fn show(self, cluster: &Cluster, shows_all: bool) -> Result<(), Failure> {
+        let Self { mut overview, policies, origins, versions } = self;
+        overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
+        if let Some(versions) = versions {
+            return crate::git::table::lines(&versions, &overview.project, shows_all).iter().try_for_each(data);
         }
         let policies: Vec<_> = policies.into_iter().map(without_futile_gates).collect();
-        let pushes = origins::of_stages(&cluster, &overview, origins).await;
+        let pushes = origins::of_stages(cluster, &overview, origins).await;
         let releases: Vec<_> = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(release).collect();
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
             stage.serving.take_if(|serving| is_unused(serving));
         }
-        overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
+
         if overview.chains.is_empty() {
             let project = &overview.project;
             complain(format!(
@@ -119,7 +185,7 @@ impl Status {
             ));
             return Ok(());
         }
-        wording::adopt(&cluster).await;
+        wording::adopt(cluster).await;
         let failed_returns = failed_returns(&overview);
         failed_returns.iter().try_for_each(say)?;
         if !failed_returns.is_empty() {
@@ -269,11 +335,7 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, g
     let application = source.and_then(|stage| stage.serving.as_ref()).filter(|serving| serving.has_application);
     let unready = application.and_then(|serving| unmet(serving, condition_type::READY));
     let has = |reason| waits.iter().any(|wait| wait.reason == reason);
-    // Nothing aborts a vector that was adopted from git, so its Stage is only stalled.
-    let is_stalled = application.is_some_and(|it| {
-        [COMMIT, condition_type::STALLED].iter().all(|type_| condition(&it.conditions, type_).is_some())
-    });
-    if (is_stalled || unready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str()))
+    if unready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str())
         && source.is_some_and(|stage| stage.vector.as_ref() == Some(vector))
         && has("SourceNotActive")
     {
@@ -368,17 +430,12 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     let reports = stage_reports(&overview.conditions);
     // The table shows that a stage has no vector, and that it has never had an active one.
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
-    // A hotfix in git, or a workload with another version, is the cause of both conditions, and has a line of its own.
-    let is_edited = condition(&overview.conditions, CHANGED_BY_HAND)
-        .is_some_and(|edit| [ChangedInGit.as_str(), "ChangedInCluster"].contains(&&*edit.reason));
-    let ready = ready.filter(|ready| !is_edited || ready.reason == StageReason::ActivationFailed.as_str());
+
     let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
         if serving.status == "True" {
             return condition(&overview.conditions, GATEWAY_PENDING).map(|pending| pending.message.clone());
         }
-        let is_repeated = is_edited
-            || condition(&overview.conditions, UNREADY).is_some()
-            || ready.is_some_and(|ready| ready.message.contains(&serving.message))
+        let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message))
             || reports.iter().any(|report| report.text.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))
     });
@@ -419,7 +476,6 @@ fn name(source: &SourceRef) -> String {
 #[cfg(test)]
 mod tests {
     use konfidence_sdk::landscape::{Landscapes, Settings};
-    use konfidence_sdk::promotion::Promotions;
     use konfidence_sdk::store::{MemoryStore, Namespace};
     use konfidence_types::{Landscape, Stage};
     use serde_json::json;

@@ -1,10 +1,13 @@
 //! The wording of the lines that a command prints about a team's project (D172, D173, D174).
 //!
-//! A process works in one project. Once [`adopt`] has read its origins, each line for users goes through [`lines`].
+//! A process works in one project at a time. Once [`adopt`] has read its origins, each line for users goes through [`lines`].
 
-use std::sync::OnceLock;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use konfidence_sdk::git::project::TEMPLATE;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_types::VectorTemplate;
+use konfidence_types::git::RECORD_TAGS;
 
 use crate::application::origins;
 use crate::cluster::Cluster;
@@ -12,26 +15,41 @@ use crate::cluster::Cluster;
 /// Number of characters from which a line is broken between its clauses.
 const LONG: usize = 200;
 
-static WORDING: OnceLock<Wording> = OnceLock::new();
+/// With the project that it is for.
+static WORDING: Mutex<Option<(String, Wording)>> = Mutex::new(None);
+
+fn adopted() -> MutexGuard<'static, Option<(String, Wording)>> {
+    WORDING.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Has all later lines name the vectors and commands of the command's project as its team does.
 pub(crate) async fn adopt(cluster: &Cluster) {
-    if WORDING.get().is_none()
-        && let Some(wording) = Wording::of(&cluster.namespace, &origins::stored(cluster).await)
-    {
-        WORDING.get_or_init(|| wording);
+    if adopted().as_ref().is_none_or(|(project, _)| *project != cluster.namespace) {
+        let wording = of(cluster).await;
+        *adopted() = wording.map(|wording| (cluster.namespace.clone(), wording));
     }
+}
+
+async fn of(cluster: &Cluster) -> Option<Wording> {
+    if let Some(of_pushes) = Wording::of(&cluster.namespace, &origins::stored(cluster).await) {
+        return Some(of_pushes);
+    }
+    let template = cluster.api::<VectorTemplate>().get(TEMPLATE).await.ok()?;
+    // The vectors of apps have their versions in their names, and so need no Stage.
+    let is_assembled = RECORD_TAGS.read(&template.metadata).is_some();
+    let stages = if is_assembled { cluster.policies().stages(&cluster.namespace).await.ok()? } else { Vec::new() };
+    Some(Wording::through_git(&cluster.namespace, stages.iter().map(|(_, stage)| &**stage)))
 }
 
 /// Returns whether the project has had a push, so that [`lines`] shortens its vectors.
 pub(crate) fn is_adopted() -> bool {
-    WORDING.get().is_some()
+    adopted().is_some()
 }
 
 /// Returns the lines as which `text` is printed.
 pub(crate) fn lines(text: String) -> Vec<String> {
-    match WORDING.get() {
-        Some(wording) => broken(&wording.text(&text)),
+    match &*adopted() {
+        Some((_, wording)) => broken(&wording.text(&text)),
         None => vec![text],
     }
 }

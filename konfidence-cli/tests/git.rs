@@ -68,7 +68,11 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
 
     bash("git pull -q; sed -i s/cart:1.0.0/cart:RC1/ prod.yaml; git commit -qam hotfix; git push -q").ok();
     bash("kubectl -n shop-prod-stage wait stage/prod --for=condition=ChangedByHand --timeout=10m").ok();
-    assert_eq!(bash("konfidence status -n shop").stdout.matches("another writer").count(), 1);
+    eventually("the hotfix in the table", || bash("konfidence status -n shop").ok().contains("RC1 hotfix"));
+    assert_eq!(bash("konfidence status -A").ok().matches("`konfidence resume stage/prod -n shop`").count(), 1);
+    assert!(bash("konfidence history stage/dev -n shop").ok().contains("web 1.0.0 → 1.1.0"));
+    let difference = bash("konfidence vector diff git//versions:cart=1.0.0,web=1.0.0 stage/dev/dev -n shop").ok();
+    assert!(difference.ends_with("TO\nChanged   cart   1.0.0   RC1\n"), "{difference}");
 }
 
 const TRIAL: &str = r#"
@@ -82,7 +86,7 @@ until grep -q ^ready ~/log; do kill -0 %1; sleep 0.3; done
 eval "$(grep -E '^  (cd|export) ' ~/log)"
 sed -i s/v1/v2/ dev/cart.yaml; echo '[' >dev/web.yaml; git mv dev/{old,new}.yaml; git rm -q prod/old.yaml
 git commit -qam edits; git push -q
-until konfidence approve cart-to-prod-2 --wait; do ((SECONDS < 600)); sleep 1; done
+until konfidence approve cart --to prod --version v2 --wait; do ((SECONDS < 600)); sleep 1; done
 git pull -q; grep v2 prod/cart.yaml
 konfidence status |& grep 'gone from the files: dev/old, prod/old;'
 konfidence doctor |& grep 'new in the files: dev/new;'

@@ -91,6 +91,10 @@ pub struct GitApp {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 340)))]
     pub shared: Vec<String>,
+    /// An HTTPS page with the changes of the app's source code, in which `{component}`, `{from}` and `{to}` are replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 500))]
+    pub changes: Option<String>,
 }
 
 /// One value in a file that holds a component's version.

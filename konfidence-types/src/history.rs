@@ -142,6 +142,9 @@ pub struct Release {
     /// The page of its commit or pull request, if it was released through git.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub link: String,
+    /// The first few versions that it changed, if it was released through git.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub changes: String,
 }
 
 /// How the workloads of a release differed from its vector.

@@ -90,6 +90,9 @@ spec:
                         - change
                         type: object
                       type: array
+                    changes:
+                      description: The first few versions that it changed, if it was released through git.
+                      type: string
                     deletedAt:
                       description: When the Stage was found deleted after it.
                       format: date-time

@@ -17,7 +17,7 @@ use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::event::{EventSink, RecordedEvents};
 use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::promotion::is_version;
+use konfidence_sdk::promotion::{Promotions, is_version};
 use konfidence_sdk::registry::vector::check_name;
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::VectorPromotion;
@@ -96,6 +96,11 @@ impl Can {
 }
 
 impl Call {
+    /// Returns the operations of promotions over the cache alone. They cannot write.
+    pub(crate) fn cached_promotions(&self) -> Reconciler<Promotions> {
+        Promotions::over(Acting::dry(self.service.store.clone())).with_clock(self.service.clock.clone())
+    }
+
     /// Returns the operations of upgrades over the cache alone, also where they would read live. They cannot write.
     pub(crate) fn cached_upgrades(&self) -> Reconciler<Upgrades> {
         let Service { store, upgrades, clock, .. } = &*self.service;

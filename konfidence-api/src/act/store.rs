@@ -86,6 +86,11 @@ impl Acting {
         StoreError::Conflict { object }
     }
 
+    /// Targets are not cached. They only decide whether an approval needs a comment, which a prediction does not ask.
+    fn skips<K: Object>(&self) -> bool {
+        self.is_dry() && K::kind(&()) == "DeploymentTarget"
+    }
+
     fn reader(&self) -> &KubeStore {
         self.0.user.as_ref().unwrap_or(&self.0.cache)
     }
@@ -134,6 +139,9 @@ impl<K: Object> ObjectStore<K> for Acting {
         if self.is_dry() && K::kind(&()) == "ConfigMap" {
             return Err(StoreError::Forbidden { object: ObjectRef::named(key), message: "not in a prediction".into() });
         }
+        if self.skips::<K>() {
+            return Ok(None);
+        }
         let found = self.reader().get(key).await?;
         let expected = lock(&self.0.expected);
         let expected = expected.iter().find(|it| it.name == key.name() && it.resource == Resource::of::<K>());
@@ -144,8 +152,7 @@ impl<K: Object> ObjectStore<K> for Acting {
     }
 
     async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
-        // Targets are not cached. They only decide whether an approval needs a comment, which a prediction does not ask.
-        if self.is_dry() && K::kind(&()) == "DeploymentTarget" {
+        if self.skips::<K>() {
             return Ok(Listed::default());
         }
         self.reader().list(query).await

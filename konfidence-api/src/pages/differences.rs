@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::impact::Direction;
-use konfidence_sdk::registry::vector::Difference;
+use konfidence_sdk::git::project::internal::warnings_of_versions;
+use konfidence_sdk::project::versions::Versions;
+use konfidence_sdk::project::versions::internal::{Placed, is_through_git};
+use konfidence_sdk::registry::vector::{ConfigDifference, Difference};
 use konfidence_sdk::types::delivery::condition_type::IN_PLACE;
 use konfidence_sdk::types::{Stage, VectorPromotion, condition};
 use maud::{Markup, html};
@@ -21,35 +24,76 @@ const MAX_TAGS: usize = 6;
 /// A component with its version before and after.
 type Change<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
 
+/// What differs between two vectors of any form.
+struct Compared {
+    changes: Vec<(String, Option<String>, Option<String>)>,
+    config: ConfigDifference,
+    /// The number of components in both together.
+    total: usize,
+}
+
+impl Compared {
+    fn of_contents(difference: Difference, components: usize) -> Self {
+        let total = components + difference.removed.len();
+        let changed = difference.changed.into_iter().map(|it| (it.name, Some(it.from.version), Some(it.to.version)));
+        let added = difference.added.into_iter().map(|it| (it.name, None, Some(it.version)));
+        let removed = difference.removed.into_iter().map(|it| (it.name, Some(it.version), None));
+        Self { changes: changed.chain(added).chain(removed).collect(), config: difference.config, total }
+    }
+
+    fn of_versions(from: &Versions, to: &Versions) -> Self {
+        let changes: Vec<_> = from.changes_to(to).into_iter().map(|it| (it.component, it.from, it.to)).collect();
+        let total = to.iter().count() + changes.iter().filter(|(.., to)| to.is_none()).count();
+        Self { changes, config: ConfigDifference::default(), total }
+    }
+}
+
 /// The differences that one user may see.
-#[derive(Clone, Copy)]
 pub(super) struct Differences<'a> {
     call: &'a Call,
     is_allowed: bool,
+    git_stages: Vec<Placed>,
 }
 
 impl<'a> Differences<'a> {
     pub(super) async fn of(call: &'a Call) -> Answer<Self> {
-        Ok(Self { call, is_allowed: call.may_list::<VectorPromotion>(&call.project).await? })
+        let git_stages = crate::read::git_stages(call, &call.project).await?;
+        Ok(Self { call, git_stages, is_allowed: call.may_list::<VectorPromotion>(&call.project).await? })
     }
 
-    /// Returns the difference with the number of components, or a sentence that stands for it.
-    fn between(self, from: &str, to: &str) -> Result<(Difference, usize), String> {
+    /// Returns the difference, or a sentence that stands for it.
+    fn between(&self, from: &str, to: &str) -> Result<Compared, String> {
         if !self.is_allowed {
             return Err("the difference is not available: it needs the permission to list vectorpromotions".to_owned());
         }
-        match self.call.service.registries.difference(self.call, from, to) {
-            None => Err("the difference is being read from the registry".to_owned()),
-            Some(Ok((difference, _))) if difference.is_empty() => Err("no component differs".to_owned()),
-            Some(read) => read.map_err(|why| format!("the difference is not available: {why}")),
-        }
+        let compared =
+            if self.git_stages.is_empty() && [from, to].iter().all(|vector| Versions::in_name(vector).is_none()) {
+                let read = self
+                    .call
+                    .service
+                    .registries
+                    .difference(self.call, from, to)
+                    .ok_or("the difference is being read from the registry")?;
+                let (difference, components) = read.map_err(|why| format!("the difference is not available: {why}"))?;
+                Compared::of_contents(difference, components)
+            } else {
+                Compared::of_versions(&self.versions(from)?, &self.versions(to)?)
+            };
+        Some(compared).filter(|it| !it.changes.is_empty() || !it.config.is_empty()).ok_or("no component differs".into())
+    }
+
+    fn versions(&self, vector: &str) -> Result<Versions, String> {
+        let recorded = self.git_stages.iter().find_map(|placed| placed.ledger.versions(vector));
+        recorded
+            .or(vector.is_empty().then(Versions::default))
+            .map_or_else(|| super::vectors::versions(self.call, vector), Ok)
     }
 
     /// Shows the difference in a line.
-    pub(super) fn tags(self, from: &str, to: &str) -> Markup {
+    pub(super) fn tags(&self, from: &str, to: &str) -> Markup {
         html! { div.row.wrap.changes { @match self.between(from, to) {
             Err(why) => span.dim.small { (sentence(&why)) },
-            Ok((difference, _)) => {
+            Ok(difference) => {
                 @for (name, from, to) in changes(&difference).take(MAX_TAGS) {
                     span.tag title=(name) { (super::text::ends(short(name))) " " @match (from, to) {
                         (Some(from), Some(to)) if from != to => code { span.dim { (from) " →" } " " (to) },
@@ -65,27 +109,33 @@ impl<'a> Differences<'a> {
     }
 
     /// Shows what `to` would change in `stage`, and its impact, if that has a pushed application (D14, D107).
-    pub(super) fn of_application(self, stage: &Stage, to: &str, consent: &Consent) -> Markup {
+    pub(super) fn of_application(&self, stage: &Stage, to: &str, consent: &Consent) -> Markup {
         let in_place =
             stage.status.as_ref().filter(|it| self.is_allowed && condition(&it.conditions, IN_PLACE).is_some());
-        let Some(status) = in_place else { return html! {} };
+        let Some(status) = in_place.filter(|_| !is_through_git(stage)) else {
+            let placed = self.git_stages.iter().find(|placed| placed.stage.uid() == stage.uid());
+            let source = self.git_stages.iter().find(|placed| placed.ledger.assembled.contains_key(to));
+            let found = placed.map(|placed| warnings_of_versions(to, placed, source)).unwrap_or_default();
+            return html! { (super::reviews::warnings(&found)) (not_examined()) };
+        };
         let active = status.active.as_ref().map_or("", |it| &it.vector);
         let has_run = status.vector_history.iter().any(|earlier| earlier == to);
         let direction = if has_run { Direction::Back } else { Direction::Forward };
         let change = self.call.service.registries.applications(self.call, [active, to], &stage.name_any(), direction);
         html! {
             @if let Some(Ok(change)) = &change { (findings::section(&change.impact.clone().with_changes_by_hand(stage), &change.summary, to, consent)) }
+            @else { (not_examined()) }
             (manifests(change.map(|read| read.map(|change| change.lines.clone()))))
         }
     }
 
     /// Shows the whole difference, for a dialog.
-    pub(super) fn section(self, from: &str, to: &str) -> Markup {
+    pub(super) fn section(&self, from: &str, to: &str) -> Markup {
         html! { section data-key="changes" { @match self.between(from, to) {
             Err(why) => { h3 { "Changes" } p.dim { (sentence(&why)) } },
-            Ok((difference, components)) => {
+            Ok(difference) => {
                 @let (config, count) = (&difference.config, changes(&difference).count());
-                h3 { "Changes " span.dim { (count) " of " (plural(components + difference.removed.len(), "component")) } }
+                h3 { "Changes " span.dim { (count) " of " (plural(difference.total, "component")) } }
                 @if count > 0 { div.card { (change_table(changes(&difference))) } }
                 @for (word, paths) in [("added", &config.added), ("changed", &config.changed), ("removed", &config.removed)] {
                     @if !paths.is_empty() { p.hint { "Configuration " (word) ": " code { (listed(paths)) } } }
@@ -93,6 +143,10 @@ impl<'a> Differences<'a> {
             },
         } } }
     }
+}
+
+fn not_examined() -> Markup {
+    html! { section data-key="impact" { h3 { "Impact" } p.dim { "Not examined: no manifests were compared." } } }
 }
 
 /// Shows the lines of a difference between manifests, or why there are none.
@@ -113,10 +167,8 @@ pub(super) fn manifests(lines: Option<Result<Arc<Vec<String>>, String>>) -> Mark
     } }
 }
 
-fn changes(difference: &Difference) -> impl Iterator<Item = Change<'_>> {
-    let changed = difference.changed.iter().map(|it| (&*it.name, Some(&*it.from.version), Some(&*it.to.version)));
-    let added = difference.added.iter().map(|it| (&*it.name, None, Some(&*it.version)));
-    changed.chain(added).chain(difference.removed.iter().map(|it| (&*it.name, Some(&*it.version), None)))
+fn changes(compared: &Compared) -> impl Iterator<Item = Change<'_>> {
+    compared.changes.iter().map(|(name, from, to)| (&**name, from.as_deref(), to.as_deref()))
 }
 
 /// Returns the last element of the name of a component, without its version.

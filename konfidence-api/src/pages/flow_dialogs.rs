@@ -14,10 +14,11 @@ use super::findings::Consent;
 use super::flow_parts::{end_state, marks, target_gates};
 use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, PAUSED, SKIPPED, WAITING, here};
+use super::reviews;
 use super::text::{at, listed, reference, sentence};
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::{Call, Flow, flow_tag, tag};
+use crate::read::{Call, Flow, flow_tag, git_stages, tag};
 
 type Effect = (Look, Markup);
 
@@ -113,7 +114,7 @@ fn start(flow: &Flow, awaits_source: bool) -> Effect {
     }
 }
 
-async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<Dialog> {
+pub(super) async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<Dialog> {
     let (name, spec, target) = (promotion.name_any(), &promotion.spec, target(promotion));
     let consequences = [
         Some(start(flow, awaits_source(promotion))),
@@ -122,7 +123,11 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
     ];
     let accepting = Operation::ApproveAccepting { comment: String::new(), hash: String::new() };
     let lack = Action::new(accepting, &call.project, &name).lacking(call).await?;
-    let shown = vector(call, flow, &spec.vector, &target, &lack.map_or(Consent::Offered, Consent::Lacking)).await?;
+    let review = reviews::of(call, &git_stages(call, &call.project).await?, promotion);
+    let shown = match &review {
+        Some(review) => reviews::show(call, review),
+        None => vector(call, flow, &spec.vector, &target, &lack.map_or(Consent::Offered, Consent::Lacking)).await?,
+    };
     let gates = target_gates(call, flow).await?;
     let gates = gates.as_ref().map_or(&[][..], |gates| gates.of_promotion(&name));
     let body = html! {
@@ -131,10 +136,16 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
         (effects(consequences.into_iter().flatten()))
         (note("comment", "Comment", false))
     };
-    let title = format!("Approve #{} for {}", spec.sequence, end_name(&target));
-    let dialog = Dialog::new(title, "The approval covers exactly this vector and this target.").body(body);
+    let label = if review.is_some() { "Approve".into() } else { format!("Approve #{}", spec.sequence) };
+    let dialog = match &review {
+        Some(review) => Dialog::new(reviews::question(review), "The approval covers exactly these versions."),
+        None => Dialog::new(
+            format!("{label} for {}", end_name(&target)),
+            "The approval covers exactly this vector and this target.",
+        ),
+    };
     let action = Action::new(Operation::Approve(String::new()), &call.project, &name);
-    dialog.sending(call, &format!("Approve #{}", spec.sequence), &action, Some(tag(promotion))).await
+    dialog.body(body).sending(call, &label, &action, Some(tag(promotion))).await
 }
 
 async fn reject(call: &Call, promotion: &VectorPromotion) -> Answer<Dialog> {

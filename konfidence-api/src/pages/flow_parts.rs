@@ -34,6 +34,7 @@ pub(super) fn filter_of((state, needs_approval, standing): (FlowState, bool, Sta
         FlowState::NotReady | FlowState::Blocked | FlowState::Failed => 0,
         FlowState::Waiting if needs_approval => 1,
         FlowState::InSync if standing == Standing::Moving => 2,
+        FlowState::InSync if standing == Standing::Edited => 4,
         FlowState::InProgress | FlowState::Ready => 2,
         FlowState::Waiting => 3,
         FlowState::Held | FlowState::Suspended => 4,
@@ -52,6 +53,7 @@ pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
     let word = match flow.summary.state {
         _ if failed_stage(flow).is_some_and(|end| end == flow.config.spec.source) => "Source failed",
         _ if flow.standing == Standing::Failed => "Stage failed",
+        FlowState::InSync if flow.standing == Standing::Edited => "Hotfix in git",
         FlowState::NotReady => "Not ready",
         FlowState::Ready => "Starting",
         FlowState::Waiting | FlowState::InProgress | FlowState::InSync => name,

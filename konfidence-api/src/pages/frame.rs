@@ -71,7 +71,7 @@ impl Navigation {
             entries.retain(|entry| entry.3.is_some());
             !entries.is_empty()
         });
-        let decisions = inbox::decisions(call, &projects).await.map_or(0, |decisions| decisions.len());
+        let decisions = inbox::newest(call, &projects).await.map_or(0, |decisions| decisions.len());
         let decisions = decisions + read::failures(call, &projects).await.map_or(0, |failures| failures.len());
         Ok(Self { projects, project, decisions, groups })
     }

@@ -4,13 +4,14 @@ use std::collections::btree_map::{BTreeMap, Entry};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk::project::versions::internal::Placed;
 use maud::{Markup, html};
 
 use super::icons::icon;
 use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
 use super::text::{Marks, plural, since};
-use super::{Page, origins};
+use super::{Page, origins, reviews};
 use crate::inbox::{self, Decision};
 use crate::problem::Answer;
 use crate::read::{self, Call, Failure, Hit, Standing};
@@ -20,14 +21,16 @@ const MAX_FAILURES: usize = 50;
 
 pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let projects = read::projects(call).await?;
-    let mut decisions = inbox::decisions(call, &projects).await?;
+    let mut decisions = inbox::newest(call, &projects).await?;
     decisions.sort_by_cached_key(Decision::order);
     let (shown, pager) = paged(call, &decisions);
     let failures = read::failures(call, &projects).await?;
     let listed = &failures[..failures.len().min(MAX_FAILURES)];
     let mut wordings = BTreeMap::new();
+    let mut git_stages = BTreeMap::new();
     for project in listed.iter().map(|it| &*it.project).chain(shown.iter().map(|it| it.subject().1)) {
         if let Entry::Vacant(entry) = wordings.entry(project) {
+            git_stages.insert(project, read::git_stages(call, project).await?);
             entry.insert(if project.is_empty() { None } else { origins::wording_of(call, project).await? });
         }
     }
@@ -35,13 +38,17 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let main = html! {
         (heading("Needs you", "What has failed and what you can decide now, in all projects."))
         @if !failures.is_empty() {
-            (card("Failed", &failures.len().to_string(), &html! {
+            (card(if failures.iter().any(|it| it.noun == Failure::HOTFIX) { "Failed, or changed by hand" } else { "Failed" }, &failures.len().to_string(), &html! {
                 ol.items { @for failure in listed { (failed(failure, wording(&failure.project))) } }
             }))
         }
         section.card aria-label="Decisions" {
             @if !shown.is_empty() {
-                ol.items { @for decision in shown { (item(call, decision, wording(decision.subject().1))) } }
+                ol.items { @for decision in shown {
+                    @let project = decision.subject().1;
+                    (through_git(call, decision, &git_stages[project]).unwrap_or_else(|| item(call, decision, wording(project))))
+                } }
+                @for (project, _) in git_stages.iter().filter(|(_, stages)| !stages.is_empty()) { (together(project, shown)) }
             } @else if let Some(project) = projects.first() {
                 (empty("done", if failures.is_empty() { "Nothing waits for you." } else { "No decision waits for you." }, &html! {
                     p { "Approvals that you may give appear here as soon as they are needed." }
@@ -63,7 +70,7 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
 
 fn failed(failure: &Failure, wording: Option<&Wording>) -> Markup {
     html! { li.item data-key=(failure.page) {
-        (FAILED.shape())
+        (if failure.noun == Failure::HOTFIX { BLOCKED.shape() } else { FAILED.shape() })
         div {
             div.row.wrap { b { (failure.name) } span.tag { (failure.noun) } span.tag { (failure.project) } }
             p { (origins::message(wording, &failure.message)) }
@@ -79,6 +86,32 @@ fn failed_source(decision: &Decision) -> Option<String> {
     let stage = flow.stage(&source).filter(|stage| stage.spec.vector == promotion.spec.vector)?;
     let (standing, word) = read::standing(stage);
     (standing == Standing::Failed).then(|| format!("{}: {word}", end_name(&source)))
+}
+
+fn review_page(project: &str, promotions: &str) -> String {
+    format!("/p/{}/versions?dialog=approve&of={}", read::encode(project), read::encode(promotions))
+}
+
+/// Shows a candidate by its changes, if its target is among `stages`.
+fn through_git(call: &Call, decision: &Decision, stages: &[Placed]) -> Option<Markup> {
+    let Decision::Promotion(flow, promotion) = decision else { return None };
+    let review = reviews::of(call, stages, promotion)?;
+    Some(html! { li.item data-key={ (flow.project()) "/" (review.promotion) } {
+        (BLOCKED.shape())
+        div {
+            div.row.wrap { b { (review.title) } span.tag { (flow.project()) } }
+            p { "Waits for approval for " b { (review.stage) } span.dim { " · " (since(decision.since(), call.now())) } }
+            @for warning in &review.warnings { div.toned.blocked { "Warning: " (warning) "." } }
+        }
+        a.button href=(decision.page()) { "Review…" span.unseen { " " (review.app) " for " (review.stage) } }
+    } })
+}
+
+fn together(project: &str, shown: &[Decision]) -> Markup {
+    let own =
+        shown.iter().map(Decision::subject).filter(|(kind, own, _)| *kind == "VectorPromotion" && *own == project);
+    let names: Vec<_> = own.map(|(.., name)| name).collect();
+    html! { @if names.len() > 1 { footer { a.text href=(review_page(project, &names.join(","))) { "Review these " (names.len()) " of " (project) " together…" } } } }
 }
 
 fn item(call: &Call, decision: &Decision, wording: Option<&Wording>) -> Markup {

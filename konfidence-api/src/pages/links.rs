@@ -20,6 +20,10 @@ pub(super) fn end_link(project: &str, end: &SourceRef) -> String {
 
 pub(super) fn vector_link(call: &Call, marks: &Marks, vector: &str) -> Markup {
     html! { @if vector.is_empty() { (marks.vector(vector)) } @else {
-        a href={ "/p/" (encode(&call.project)) "/vector?name=" (encode(vector)) } { (marks.vector(vector)) }
+        a href=(vector_page(call, vector)) { (marks.vector(vector)) }
     } }
+}
+
+pub(super) fn vector_page(call: &Call, vector: &str) -> String {
+    format!("/p/{}/vector?name={}", encode(&call.project), encode(vector))
 }

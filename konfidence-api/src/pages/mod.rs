@@ -3,6 +3,7 @@
 //! A page is a function of the URL and the caches. Its filter, its tab and its open dialog are parameters of the URL
 //! (W62), so the script needs to do one thing only: fetch the URL again, and change what differs.
 
+mod apps;
 mod dialog;
 mod differences;
 mod facts;
@@ -26,6 +27,7 @@ mod plans;
 mod policies;
 mod products;
 mod projects;
+mod reviews;
 mod rollout;
 mod run;
 mod run_dialogs;

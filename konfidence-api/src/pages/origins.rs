@@ -20,13 +20,17 @@ pub(super) async fn read(call: &Call) -> Answer<Origins> {
     stored(call, &call.project).await.map(Origins::new)
 }
 
-/// Returns how the messages about the project are shown, if it has had a push.
+/// Returns how the messages about the project are shown, if it has had a push or is released through git.
 pub(super) async fn wording(call: &Call) -> Answer<Option<Wording>> {
     wording_of(call, &call.project).await
 }
 
 /// Like [`wording`], for a page that spans projects.
 pub(super) async fn wording_of(call: &Call, project: &str) -> Answer<Option<Wording>> {
+    let stages = crate::read::git_stages(call, project).await?;
+    if !stages.is_empty() {
+        return Ok(Some(Wording::through_git(project, stages.iter().map(|placed| &*placed.stage))));
+    }
     Ok(Wording::of(project, &stored(call, project).await?))
 }
 

@@ -17,7 +17,7 @@ use crate::read::{self, Call};
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     let (filter, mut projects) = (call.parameter("filter").trim().to_lowercase(), read::projects(call).await?);
     projects.retain(|project| project.contains(&filter));
-    let (failures, decisions) = (read::failures(call, &projects).await?, inbox::decisions(call, &projects).await?);
+    let (failures, decisions) = (read::failures(call, &projects).await?, inbox::newest(call, &projects).await?);
     let mut rows: Vec<_> = projects.iter().map(|project| (0, 0, project)).collect();
     let row_of = |project: &str| projects.binary_search_by(|it| it.as_str().cmp(project)).ok();
     failures.iter().filter_map(|it| row_of(&it.project)).for_each(|row| rows[row].0 += 1);

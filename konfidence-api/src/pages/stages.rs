@@ -4,6 +4,7 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use maud::{Markup, html};
@@ -60,6 +61,7 @@ fn history_alone(call: &Call, history: &StageHistory) -> Page {
 fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
     let answering = stage.answering();
+    let is_edited = read::standing(stage).0 == read::Standing::Edited;
     let is_displaced = answering.iter().any(|vector| active.is_none_or(|active| active.vector != *vector));
     html! {
         @if is_displaced {
@@ -70,7 +72,7 @@ fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
             } }
         }
         @if let Some(active) = active {
-            dt { (if is_displaced { "Active" } else { "Serving" }) }
+            dt { (if is_edited { "Before the hotfix" } else if is_displaced { "Active" } else { "Serving" }) }
             dd.row.wrap { (vector_link(call, marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
         }
     }
@@ -82,6 +84,16 @@ fn headlines(explanation: &Fact) -> Vec<&Fact> {
     let waits: Vec<_> = explanation.about("wait").map(facts::plain).collect();
     said.retain(|fact| fact.topic != "serving" || waits.iter().all(|wait| !fact.text.ends_with(wait)));
     said
+}
+
+async fn actions(call: &Call, stage: &Stage) -> Answer<Markup> {
+    let can = async |operation| stage_dialogs::action(call, operation).can(call).await;
+    let freeze = if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze()).await?) } else { None };
+    let rollback = can(stage_dialogs::any_rollback(stage)).await?;
+    Ok(html! {
+        @if let Some(can) = &freeze { (Opener::new(call, "Freeze", "freeze", "").picture("pause").show(can)) }
+        (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback))
+    })
 }
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
@@ -97,18 +109,12 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let may_read = call.may_list::<VectorPromotion>(&call.project).await?;
     let serving = Some(read::serving_vector(&stage)).filter(|vector| may_read && !vector.is_empty());
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
-    let can = async |operation| stage_dialogs::action(call, operation).can(call).await;
-    let freeze = if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze()).await?) } else { None };
-    let rollback = can(stage_dialogs::any_rollback(&stage)).await?;
-    let actions = html! {
-        @if let Some(can) = &freeze { (Opener::new(call, "Freeze", "freeze", "").picture("pause").show(can)) }
-        (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback))
-    };
+    let actions = actions(call, &stage).await?;
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
     let active = status.active.as_ref().map(|active| &*active.vector);
     let others = stage.answering().into_iter().chain(status.vector_history.iter().map(String::as_str));
     let marks = Marks::new([wanted].into_iter().chain(active).chain(others)).with(wording.as_ref());
-    let (failures, reports): (Vec<_>, Vec<_>) = ["return", "active", "impact", "remarks"]
+    let (failures, mut reports): (Vec<_>, Vec<_>) = ["return", "active", "impact", "remarks"]
         .into_iter()
         .flat_map(|topic| explanation.about(topic))
         .partition(|report| report.state == FactState::Failed);
@@ -121,6 +127,10 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
     said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
 
+    // Its other conditions only repeat the hotfix.
+    if read::standing(&stage).0 == read::Standing::Edited {
+        said = std::mem::take(&mut reports);
+    }
     let cluster = explanation.about("cluster").next();
     said.extend(cluster.filter(|fact| fact.state != FactState::Done));
 
@@ -161,7 +171,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                         @if let Some(gateway) = gateway { dt { "Gateway" } dd { code { (gateway) } } }
                     }
                 } }))
-                @if let Some(vector) = serving { (vectors::components(call, vector)) }
+                @if let Some(versions) = Versions::in_git(&stage) { (vectors::versions_card("as git has them", &versions)) }
+                @else if let Some(vector) = serving { (vectors::components(call, vector)) }
                 @if let Some(history) = &history { (timeline::show(call, history, &origins::read(call).await?, wording.as_ref())) }
                 @if let Some(active) = status.active.as_ref().filter(|active| !active.rules.is_empty()) {
                     (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {

@@ -1,10 +1,11 @@
 //! The states of Stages and templates in a few words, which several pages show.
 
 use konfidence_sdk::Timestamp;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::types::{Stage, VectorTemplate, condition, condition_type};
 use maud::{Markup, html};
 
-use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, PAUSED};
+use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED};
 use super::text::{ends, since};
 use crate::read::{self, Standing};
 
@@ -12,6 +13,7 @@ pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
     match read::standing(stage) {
         (Standing::Well, word) => (DONE, word),
         (Standing::Empty, word) => (NOTE, word),
+        (Standing::Edited, word) => (BLOCKED, word),
         (Standing::Moving, word) => (ACTIVE, word),
         (Standing::Failed, word) => (FAILED, word),
     }
@@ -33,13 +35,15 @@ pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
     (look, text)
 }
 
-fn version(vector: &str) -> &str {
-    konfidence_sdk::promotion::split_vector(vector).map_or(vector, |(_, version)| version)
+fn version(vector: &str) -> String {
+    let version = konfidence_sdk::promotion::split_vector(vector).map_or(vector, |(_, version)| version);
+    Versions::in_name(vector).map_or(version.into(), |versions| versions.to_string())
 }
 
 /// Shows a vector in a list of several applications: its version, and below it the rest.
 pub(super) fn version_of(vector: &str) -> Markup {
     html! { @match konfidence_sdk::promotion::split_vector(vector) {
+        _ if Versions::in_name(vector).is_some() => code.strong title=(vector) { (version(vector)) },
         Some((component, version)) => { code.strong { (version) } code.small title=(component) { (ends(component)) } },
         None if vector.is_empty() => span.dim { "No vector" },
         None => code.strong { (vector) },

@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
 use maud::{Markup, html};
@@ -161,7 +162,8 @@ impl Marks {
             return html! { span.dim { "No vector" } };
         }
         let version = split_vector(vector).filter(|(component, _)| self.component.as_deref() == Some(component));
-        let shown = version.map_or(vector, |(_, version)| version);
+        let named = Versions::in_name(vector).map(|versions| versions.to_string());
+        let shown = named.as_deref().or(version.map(|(_, version)| version)).unwrap_or(vector);
         // In an assembled version, the time of day is what tells two of one day apart.
         let time = shown.rsplit_once('-').and_then(|(date, time)| Some((date, time.strip_suffix('Z')?)));
         let time = time.filter(|(_, time)| time.len() == 9 && time.bytes().all(|it| it.is_ascii_digit()));

@@ -7,7 +7,7 @@ use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::types::history::{Release, StageHistory};
 use maud::{Markup, html};
 
-use super::links::vector_link;
+use super::links::{vector_link, vector_page};
 use super::parts::{BLOCKED, DONE, FAILED, Look, NOTE, card, paged};
 use super::text::{Marks, at, listed, quoted, span};
 use crate::read::Call;
@@ -49,7 +49,8 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wordi
                 @let (look, word) = outcome(releases, *index);
                 (look.item(&html! {
                     div.row.wrap {
-                        @if is_order { (marks.vector(&release.vector)) } @else { (vector_link(call, &marks, &release.vector)) }
+                        @if is_order { (marks.vector(&release.vector)) } @else if release.changes.is_empty() { (vector_link(call, &marks, &release.vector)) }
+                        @else { a href=(vector_page(call, &release.vector)) title=(release.vector) { code { (release.changes) } } }
                         b { (word) }
                         @if release.rollback { span.tag { "rollback" } }
                         @if let Some(time) = &release.promoted_at { span.dim { (at(time.0)) } }

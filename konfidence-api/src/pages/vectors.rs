@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::promotion::{is_version, split_vector};
 use konfidence_sdk::registry::vector::{Component, Content};
 use konfidence_sdk::types::history::Release;
@@ -40,7 +41,20 @@ pub(super) fn component(call: &Call, vector: &str, component: &Component) -> Mar
     }
 }
 
+/// Returns the versions of a vector of any form, or a sentence that stands for them.
+pub(super) fn versions(call: &Call, vector: &str) -> Result<Versions, String> {
+    Versions::in_name(vector).map_or_else(|| Ok(Versions::in_content(&*content(call, vector)?)), Ok)
+}
+
+pub(super) fn versions_card(aside: &str, versions: &Versions) -> Markup {
+    let rows = html! { @for (name, version) in versions.iter() { tr data-key=(name) { td { b { (ends(name)) } } td { code { (version) } } } } };
+    card("Components", aside, &table("Components", &["Component", "Version"], &rows))
+}
+
 pub(super) fn components(call: &Call, vector: &str) -> Markup {
+    if let Some(versions) = Versions::in_name(vector) {
+        return versions_card("", &versions);
+    }
     card(
         "Components",
         "",
@@ -53,7 +67,10 @@ pub(super) fn components(call: &Call, vector: &str) -> Markup {
                     td { b { (ends(&it.name)) } }
                     td { span.row { (component(call, vector, it)) } }
                     td { code.dim title=(it.digest) { (super::text::short(&it.digest.to_string())) } }
-                } } },
+                } }
+                @for (name, version) in Versions::in_content(&content).iter().filter(|(name, _)| content.component(name).is_none()) {
+                    tr data-key=(name) { td { b { (ends(name)) } } td { code { (version) } } td.dim { "chart" } }
+                } },
             ),
         },
     )
@@ -123,12 +140,21 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         .filter(|it| !it.is_empty())
         .ok_or_else(|| Problem::not_found("a vector without a name"))?;
     let (application, version) = split_vector(vector).unwrap_or(("", vector));
+    let named = Versions::in_name(vector);
+    let version = &*named.as_ref().map_or(version.into(), ToString::to_string);
     let stages = read::stages(call, &call.project).await?.unwrap_or_default();
     let places = places(call, &stages, vector).await?;
     let others: BTreeSet<_> = stages
         .iter()
         .map(|it| serving_vector(&it.stage))
         .filter(|it| *it != vector && split_vector(it).is_some_and(|it| it.0 == application))
+        // The vectors of all apps begin alike.
+        .filter(|other| {
+            named
+                .as_ref()
+                .zip(Versions::in_name(other))
+                .is_none_or(|(own, other)| own.iter().any(|(name, _)| other.get(name).is_some()))
+        })
         .collect();
     let from = call.parameter("from").trim();
     let from = if is_version(from) { format!("{application}:{from}") } else { from.into() };
@@ -152,6 +178,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
             div.stack {
                 (card("Stages", "where it is and has been", &places))
                 (card("Signatures", "stored with it, not verified", &match call.service.registries.signatures(call, vector) {
+                    _ if named.is_some() => nothing("It stands only in git, and has no signature."),
                     None => nothing("They are being read from the registry."),
                     Some(Err(why)) => html! { p.body.dim { (sentence(&why)) } },
                     Some(Ok(found)) if found.is_empty() => nothing("It is not signed."),

@@ -28,6 +28,14 @@ struct Column<'a> {
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     call.require_list::<VectorPromotionConfig>(&call.project).await?;
+    let through_git = crate::read::git_stages(call, &call.project).await?;
+    // The table of apps would leave out a Stage that is deployed in another way.
+    if !through_git.is_empty()
+        && (through_git[0].app().is_some()
+            || crate::read::stage_count(call, &call.project).await? == Some(through_git.len()))
+    {
+        return Box::pin(super::apps::page(call, &through_git)).await;
+    }
     let (board, may_read) =
         (Board::of(&call.service, &call.project).await?, call.may_list::<VectorPromotion>(&call.project).await?);
     let (shown, pager) = paged(call, &board.sets);

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::Seen;
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::versions::internal::{is_futile, is_through_git};
 use konfidence_sdk::promotion::{
     FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
 };
@@ -86,6 +87,12 @@ impl Flow {
         let mut promotions: Vec<_> = self.snapshot.members().collect();
         promotions.sort_by_key(|promotion| std::cmp::Reverse(promotion.spec.sequence));
         promotions
+    }
+
+    /// Returns whether a candidate is not worth a person's look (V43).
+    pub(crate) fn is_futile(&self, promotion: &VectorPromotion) -> bool {
+        let [source, target] = self.ends().map(|end| self.stage(&end).map(|stage| &**stage));
+        target.is_some_and(|target| is_through_git(target) && is_futile(promotion, source, target))
     }
 
     /// Returns the candidates that wait for approval, highest sequence first.

@@ -1,6 +1,7 @@
 //! What has failed and needs a person, in all projects (W74).
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::versions::internal::{Placed, is_through_git, summary};
 use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::delivery::ReturnReason;
 use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
@@ -22,6 +23,11 @@ pub(crate) struct Failure {
     pub(crate) page: String,
 }
 
+impl Failure {
+    /// The noun of one that only needs a decision.
+    pub(crate) const HOTFIX: &str = "Hotfix";
+}
+
 /// Returns the failed Stages, flows and Orders that the user may read, by project.
 pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Failure>> {
     let mut failures = Vec::new();
@@ -37,6 +43,12 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             let message = complaint(failed.stage.status.as_ref().map_or(&[], |status| &status.conditions));
             let watch = konfidence_sdk::policy::failed_watch(&failed.stage, &failed.stage.spec.vector);
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));
+            if is_through_git(&failed.stage) {
+                let note = summary(project, &Placed::new(landscape, failed.stage.clone()));
+                let is_edited = super::standing(&failed.stage).0 == super::Standing::Edited;
+                add(if is_edited { Failure::HOTFIX } else { "Stage" }, note.subject(), &note.text, page);
+                continue;
+            }
             add("Stage", stage_title(landscape, &name), message.or(watch.as_deref()).unwrap_or_default(), page);
         }
         if has_promotion && count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0) {

@@ -36,8 +36,8 @@ pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search, search_so_far};
 pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{
-    PlacedStage, Standing, gates, is_served_after_failure, serving_vector, shown_vector, stage, stage_count,
-    stage_title, stages, standing,
+    PlacedStage, Standing, gates, git_stages, is_served_after_failure, serving_vector, shown_vector, stage,
+    stage_count, stage_title, stages, standing,
 };
 use crate::auth::Resource;
 use crate::digest::digest;

@@ -12,6 +12,7 @@ use konfidence_controllers::domains::Context;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::application::format;
 use konfidence_sdk::application::impact::Direction;
+use konfidence_sdk::git::project::internal::provenance::{Commit, commit};
 use konfidence_sdk::pipeline::{self, History, KITCHEN, Verifier, kitchen_keys};
 use konfidence_sdk::registry::vector::{self, Content, Difference};
 use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, RegistryExt, Repository};
@@ -22,7 +23,7 @@ use konfidence_sdk::{BoxFuture, json};
 use tokio::time::{Instant, timeout};
 
 use super::manifests::Change;
-use super::provenance::Commit;
+
 use super::{manifests, provenance};
 use crate::auth::Resource;
 use crate::digest::digest;
@@ -186,7 +187,7 @@ impl Registries {
                     .ok()
                     .and_then(|vector| component.reference(&vector))
                     .filter(|it| context.hosts().admit(it).is_ok());
-                provenance::commit(&*context.registry(), &logins()?, &image.ok_or("it may not be read")?)
+                commit(&*context.registry(), &logins()?, &image.ok_or("it may not be read")?)
                     .await
                     .map_err(|it| it.to_string())
             });
@@ -253,6 +254,7 @@ impl Registries {
                 *objects = read.map_err(|it| it.with_flag_remedy())?;
             }
             let [before, after] = objects;
+            after.0.as_ref().ok_or("the vector has no manifests for this stage")?;
             Ok(Change::between(before, after, direction))
         };
         let subject = format!("{from} {to} {stage} {direction:?}");

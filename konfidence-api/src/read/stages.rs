@@ -5,10 +5,14 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::policy::{StageGates, StageName, failed_watch, is_marked};
+use konfidence_sdk::project::versions::internal::{Placed, is_through_git};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
 use konfidence_sdk::types::cluster::{CONNECTED, HELD};
 use konfidence_sdk::types::delivery::ReturnReason;
-use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, RETURNED};
+use konfidence_sdk::types::delivery::condition_type::{
+    ACTIVE_VECTOR_DOWN, CHANGED_BY_HAND, DEPLOYMENT_FAILING, RETURNED,
+};
+use konfidence_sdk::types::deployer::DeployerReason::ChangedInGit;
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 use serde::Deserialize;
@@ -55,10 +59,13 @@ pub(crate) async fn stages(call: &Call, project: &str) -> Answer<Option<Vec<Plac
     Ok(Some(stages))
 }
 
-/// Returns those of [`stages`] that have failed. Every page counts them in all projects, so they have an index.
+/// Returns those of [`stages`] that have failed or were edited. Every page counts them in all projects, so they have an index.
 pub(super) async fn failed_stages(call: &Call, project: &str) -> Answer<Vec<PlacedStage>> {
     fn values(stage: &Stage) -> Vec<String> {
-        (standing(stage).0 == Standing::Failed).then(|| "failed".to_owned()).into_iter().collect()
+        matches!(standing(stage).0, Standing::Failed | Standing::Edited)
+            .then(|| "failed".to_owned())
+            .into_iter()
+            .collect()
     }
     const BY_STANDING: Index<Stage> =
         Index::new("standing", |stage| Stage::deserialize(stage).as_ref().map(values).unwrap_or_default())
@@ -70,6 +77,22 @@ pub(super) async fn failed_stages(call: &Call, project: &str) -> Answer<Vec<Plac
         failed.extend(listed.items.into_iter().map(|stage| PlacedStage { landscape: landscape.clone(), stage }));
     }
     Ok(failed)
+}
+
+/// Returns those of [`stages`] that are released through git.
+pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<Placed>> {
+    fn values(stage: &Stage) -> Vec<String> {
+        Vec::from_iter(is_through_git(stage).then(|| "git".to_owned()))
+    }
+    const BY_WAY: Index<Stage> =
+        Index::new("way", |stage| Stage::deserialize(stage).as_ref().map(values).unwrap_or_default()).typed(values);
+
+    let mut all = Vec::new();
+    for (landscape, namespace) in readable_namespaces(call, project).await? {
+        let listed = call.service.store.list(&Query::within(namespace).by(BY_WAY, "git")).await?;
+        all.extend(listed.items.into_iter().map(|stage| Placed::new(&landscape, stage)));
+    }
+    Ok(all)
 }
 
 pub(crate) async fn stage_count(call: &Call, project: &str) -> Answer<Option<usize>> {
@@ -113,6 +136,8 @@ pub(crate) fn serving_vector(stage: &Stage) -> &str {
 pub(crate) enum Standing {
     Well,
     Empty,
+    /// A person has changed its versions in git, and it has not been told to keep those.
+    Edited,
     Moving,
     Failed,
 }
@@ -128,6 +153,10 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
         _ if stage.spec.vector.is_empty() && active.is_none() => (Standing::Empty, "Empty"),
         _ if condition(conditions, CONNECTED).is_some_and(|it| it.status != "True") => (Standing::Failed, "No contact"),
         _ if condition(conditions, HELD).is_some() => (Standing::Failed, "Held"),
+        _ if condition(conditions, CHANGED_BY_HAND).is_some_and(|it| it.reason == ChangedInGit.as_str()) => {
+            (Standing::Edited, "Hotfix in git")
+        }
+        _ if is_through_git(stage) && ready.is_some_and(|it| it.status == "Unknown") => (Standing::Failed, "Unknown"),
         _ if state_of_return(stage) == Some(ReturnReason::ReturnFailed) => (Standing::Failed, "Rollback failed"),
         // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
         (None, _) => (Standing::Well, "Has its vector"),

@@ -17,6 +17,7 @@ use super::change::{Change, Content, Running};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
+use crate::git::candidate::{self, CandidateArgs};
 use crate::vector::RegistryArgs;
 use crate::{hints, name};
 
@@ -25,12 +26,16 @@ const ROLLBACK_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Show the impact of a promotion, and how its manifests differ from those that its stage runs, without the values of Secrets
 ///
-/// It is for vectors of `konfidence push`. `konfidence vector diff` compares the components of any two vectors.
+/// Through git, it shows the versions that change, where they have run, and what speaks against them.
+/// `konfidence vector diff` compares the components of any two vectors.
 #[derive(Args)]
 pub(crate) struct Diff {
-    /// The promotion
+    /// The promotion, or with --to the app
     #[arg(value_parser = name::promotion)]
     name: String,
+
+    #[command(flatten)]
+    candidate: CandidateArgs,
 
     /// Print the difference as data
     #[arg(short, long, value_enum)]
@@ -48,7 +53,8 @@ impl Diff {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.cluster.connect().await?;
         let reader = self.registry.reader()?;
-        let key = Key::<VectorPromotion>::new(&cluster.namespace, &self.name);
+        let named = self.candidate.find(&cluster, &self.name).await?.map(|review| review.promotion);
+        let key = Key::<VectorPromotion>::new(&cluster.namespace, named.as_ref().unwrap_or(&self.name));
         let Some(promotion) = cluster.store.get(&key).await.map_err(|error| cluster.read_failure(error))? else {
             let missing = Failure::NotFound(format!(
                 "promotion {key} does not exist: check its name, and name the project with -n"
@@ -66,10 +72,21 @@ impl Diff {
         .await
         {
             let lines = crate::git::diff(&reader, &target, to).await?;
-            return match self.output {
-                Some(format) => format.print(&json!({"to": to, "lines": lines})),
-                None if lines.is_empty() => say("git has these versions already"),
-                None => lines.iter().try_for_each(say),
+            let waiting =
+                cluster.in_project(async |project| project.candidates(&name.name, &name.landscape).await).await?;
+            let review = waiting.into_iter().find(|review| review.promotion == key.name());
+            if let Some(format) = self.output {
+                return format.print(&json!({"to": to, "lines": lines, "review": review}));
+            }
+            review.iter().try_for_each(|review| crate::format::data(candidate::lines(review).join("\n") + "\n"))?;
+            if let Ok(gates) = cluster.policies().gates(&name).await {
+                let mut closed = gates.of_promotion(key.name()).iter().filter(|gate| !gate.passes());
+                closed.try_for_each(|gate| say(format!("it waits: {}", gate.fact().text)))?;
+            }
+            return if lines.is_empty() {
+                say("git has these versions already")
+            } else {
+                lines.iter().try_for_each(say)
             };
         }
         let (running, wanted) =

@@ -66,7 +66,7 @@ async fn release(narrator: &Narrator, embedded: &Embedded, trial: &Trial) -> Res
     })
     .await?;
     narrator.run_in(&work, "status", 0).await?;
-    narrator.run_in(&work, &format!("approve {PROMOTION} --wait"), 0).await?;
+    narrator.run_in(&work, "approve cart --to prod --version 1.1.0 --wait", 0).await?;
     let log = git(&work.join("../origin"), &["log", "-3", "--reverse", "--format=%w(0,2)%s (%an)", "main"])?;
     tell(&format!("$ git log -3 --reverse\n{log}"))
 }

@@ -1,10 +1,12 @@
 //! What `init`, `setup`, `push`, `diff`, `doctor` and `detach` do for a project that is released through git.
 
 pub(crate) mod apps;
+pub(crate) mod candidate;
 pub(crate) mod checkout;
 pub(crate) mod follow;
 pub(crate) mod init;
 pub(crate) mod setup;
+pub(crate) mod table;
 
 use std::path::Path;
 

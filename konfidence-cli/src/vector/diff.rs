@@ -1,9 +1,11 @@
 //! `konfidence vector diff` (A85).
 
 use clap::Args;
+use konfidence_sdk::project::versions::{Change, Versions};
 use konfidence_sdk::registry::vector::{Content, Difference, Revision};
+use serde_json::json;
 
-use super::source::{FORMS, ReadArgs, Source};
+use super::source::{FORMS, Found, ReadArgs, Reader, Source};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, say, say_lines};
 
@@ -28,7 +30,11 @@ pub(super) struct Diff {
 impl Diff {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let reader = self.read.reader()?;
-        let ((from, old), (to, new)) = (reader.read(&self.from).await?, reader.read(&self.to).await?);
+        let (from, to) = match (reader.find(&self.from).await?, reader.find(&self.to).await?) {
+            (Found::Stored(from), Found::Stored(to)) => (from, to),
+            (from, to) => return compare_versions(&reader, from, to, self.output).await,
+        };
+        let (old, new) = tokio::try_join!(reader.stored(&from), reader.stored(&to))?;
         let difference = Difference::between(&old.vector.content, &new.vector.content);
         match self.output {
             Some(format) => format.print(&difference.to_json(&from.to_string(), &to.to_string())),
@@ -38,6 +44,39 @@ impl Diff {
                 &rows(&difference, [&old.vector.content, &new.vector.content]),
             )),
         }
+    }
+}
+
+/// Compares two vectors of which at least one stands only in git, and so has neither all digests nor a config.
+async fn compare_versions(
+    reader: &Reader,
+    from: Found,
+    to: Found,
+    output: Option<ObjectFormat>,
+) -> Result<(), Failure> {
+    let read = async |found| match found {
+        Found::InGit(vector, versions) => Ok::<_, Failure>((vector, versions)),
+        Found::Stored(reference) => {
+            Ok((reference.to_string(), Versions::in_content(&reader.stored(&reference).await?.vector.content)))
+        }
+    };
+    let ((from, old), (to, new)) = tokio::try_join!(read(from), read(to))?;
+    let changes = old.changes_to(&new);
+    let row = |Change { component, from, to, .. }: &Change| {
+        let word = match (from, to) {
+            (None, _) => "Added",
+            (_, None) => "Removed",
+            _ => "Changed",
+        };
+        [word, component, from.as_deref().unwrap_or("-"), to.as_deref().unwrap_or("-")].map(str::to_owned).to_vec()
+    };
+    match output {
+        Some(format) => format.print(&json!({"from": from, "to": to, "changes": changes})),
+        None if changes.is_empty() => say("the vectors have the same versions"),
+        None => say_lines(&columns(
+            &["change", "name", "from", "to"].map(String::from),
+            &changes.iter().map(row).collect::<Vec<_>>(),
+        )),
     }
 }
 

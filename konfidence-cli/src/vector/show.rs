@@ -1,11 +1,12 @@
 //! `konfidence vector show` (A86).
 
 use clap::Args;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::registry::vector::{Component, Config};
 use serde_json::{Value, json};
 
-use super::source::{FORMS, ReadArgs, Source};
+use super::source::{FORMS, Found, ReadArgs, Source};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, say, say_lines};
 
@@ -25,7 +26,12 @@ pub(super) struct Show {
 
 impl Show {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let (reference, stored) = self.read.reader()?.read(&self.vector).await?;
+        let reader = self.read.reader()?;
+        let reference = match reader.find(&self.vector).await? {
+            Found::Stored(reference) => reference,
+            Found::InGit(vector, versions) => return show_versions(&vector, &versions, self.output),
+        };
+        let stored = reader.stored(&reference).await?;
         let content = &stored.vector.content;
         let config = content.config.as_ref().map(Config::value);
         if let Some(format) = self.output {
@@ -58,4 +64,14 @@ fn pinned(component: &Component, vector: &Reference) -> String {
     let pin =
         |beside: Reference| component.manifest.map_or_else(|| beside.clone(), |digest| beside.with_digest(digest));
     beside.map(pin).map(|reference| reference.to_string()).unwrap_or_default()
+}
+
+fn show_versions(vector: &str, versions: &Versions, output: Option<ObjectFormat>) -> Result<(), Failure> {
+    if let Some(format) = output {
+        let components: Value =
+            versions.iter().map(|(name, version)| json!({"name": name, "version": version})).collect();
+        return format.print(&json!({"vector": vector, "components": components}));
+    }
+    let rows: Vec<_> = versions.iter().map(|(name, version)| vec![name.into(), version.into()]).collect();
+    say_lines(&columns(&["name", "version"].map(String::from), &rows))
 }

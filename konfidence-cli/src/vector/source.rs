@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use konfidence_registry::{HttpRegistry, Settings};
 use konfidence_sdk::application::preflight::{missing_repository, nested_path};
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::registry::vector::{self, StoredVector};
 use konfidence_sdk::registry::{
     self, Access, HostPattern, HostPolicy, Logins, Outage, Reference, RegistryError, Repository,
@@ -27,6 +28,8 @@ pub(super) const FORMS: &str = "A reference with a version, template/NAME, stage
 #[derive(Clone, Debug)]
 pub(super) enum Source {
     Reference(Reference),
+    /// A vector that has its versions in its name.
+    InGit(String),
     Template(String),
     /// The landscape, unless the Stage is in the command's namespace, and the name.
     Stage(Option<String>, String),
@@ -35,8 +38,17 @@ pub(super) enum Source {
     WithLogin,
 }
 
+/// Where the content of a vector is.
+pub(super) enum Found {
+    Stored(Reference),
+    InGit(String, Versions),
+}
+
 impl Source {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
+        if Versions::in_name(text).is_some() {
+            return Ok(Self::InGit(text.into()));
+        }
         let authority = text.split_once("://").map_or(text, |(_, rest)| rest).split_once('/');
         if authority.is_some_and(|(authority, _)| authority.contains('@')) {
             return Ok(Self::WithLogin);
@@ -127,8 +139,23 @@ impl RegistryArgs {
 impl Reader {
     /// Returns the vector and its reference. The cluster is asked only for an object.
     pub(super) async fn read(&self, source: &Source) -> Result<(Reference, StoredVector), Failure> {
-        let reference = match source {
-            Source::Reference(reference) => reference.clone(),
+        match self.find(source).await? {
+            Found::Stored(reference) => Ok((reference.clone(), self.stored(&reference).await?)),
+            Found::InGit(vector, _) => Err(Failure::Refused(format!(
+                "{vector} stands only in git, so no registry has it or a signature of it"
+            ))),
+        }
+    }
+
+    pub(super) async fn stored(&self, reference: &Reference) -> Result<StoredVector, Failure> {
+        self.admit(reference)?;
+        Ok(vector::read(&self.registry, self, reference).await?)
+    }
+
+    pub(super) async fn find(&self, source: &Source) -> Result<Found, Failure> {
+        Ok(match source {
+            Source::Reference(reference) => Found::Stored(reference.clone()),
+            Source::InGit(vector) => Found::InGit(vector.clone(), Versions::in_name(vector).unwrap_or_default()),
             Source::WithLogin => {
                 return Err(Failure::Usage("a reference cannot hold credentials: use `docker login`".into()));
             }
@@ -147,12 +174,9 @@ impl Reader {
                     let missing = || Failure::NotFound(format!("landscape {landscape} has no namespace yet"));
                     namespace = Some(status.and_then(|status| status.namespace).ok_or_else(missing)?);
                 }
-                named_by(&cluster, namespace.as_deref(), ("stage", name), |it: Stage| Some(it.spec.vector)).await?
+                named_by(&cluster, namespace.as_deref(), ("stage", name), vector_in).await?
             }
-        };
-        self.admit(&reference)?;
-        let stored = vector::read(&self.registry, self, &reference).await?;
-        Ok((reference, stored))
+        })
     }
 
     /// Returns why the user's login for `host` cannot be read, such as the message of a failing credential helper.
@@ -166,20 +190,32 @@ impl Reader {
     }
 }
 
+/// Returns the vector that git has for a Stage, or else the one that it asks for.
+fn vector_in(stage: Stage) -> Option<String> {
+    let placed = konfidence_sdk::project::versions::internal::Placed::new("", stage.into());
+    Some(placed.ledger.entries.first().map_or(&placed.stage.spec.vector, |entry| &entry.vector).clone())
+        .filter(|vector| !vector.is_empty())
+}
+
 /// Returns the vector that an object names, by default one in the command's namespace.
 async fn named_by<K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>>(
     cluster: &Cluster,
     namespace: Option<&str>,
     (kind, name): (&str, &str),
     vector: impl FnOnce(K) -> Option<String>,
-) -> Result<Reference, Failure> {
+) -> Result<Found, Failure> {
     let namespace = namespace.unwrap_or(&cluster.namespace);
     let object = format!("{kind} {namespace}/{name}");
     let vector = vector(get(cluster, namespace, (kind, name)).await?).filter(|it| !it.is_empty()).ok_or_else(|| {
         let explain = format!("konfidence explain {kind}/{name} -n {namespace}");
         Failure::NotFound(format!("{object} has no vector yet: `{explain}` shows why"))
     })?;
-    reference(&vector).map_err(|why| Failure::Other(format!("the vector {vector:?} of {object} cannot be read: {why}")))
+    if let Some(versions) = Versions::in_name(&vector) {
+        return Ok(Found::InGit(vector, versions));
+    }
+    reference(&vector)
+        .map(Found::Stored)
+        .map_err(|why| Failure::Other(format!("the vector {vector:?} of {object} cannot be read: {why}")))
 }
 
 async fn get<K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>>(

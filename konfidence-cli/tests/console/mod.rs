@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod actions;
+mod apps;
 mod guards;
 mod live;
 mod pictures;

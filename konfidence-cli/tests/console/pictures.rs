@@ -1,5 +1,5 @@
-//! Screenshots. `cargo test --package konfidence-cli console::pictures -- --ignored` writes those of the book and
-//! the README, and every page in both themes and several widths into `target/tmp/console`.
+//! Screenshots. `cargo test --package konfidence-cli console::pictures -- --ignored` writes those of the book,
+//! and every page in both themes and several widths into `target/tmp/console`.
 
 use std::fs;
 use std::path::Path;
@@ -55,7 +55,7 @@ const PAGES: [(&str, &str, &str, Empty); 30] = [
 
 const VIEWS: [(&str, u32); 5] = [("light", 1440), ("dark", 1440), ("light", 1280), ("light", 375), ("dark", 375)];
 
-/// The pictures that are kept, with their themes. The first is the README's.
+/// The pictures that are kept, with their themes.
 const BOOK: [(&str, &str); 6] = [
     ("overview", "light"),
     ("versions", "light"),
@@ -91,7 +91,7 @@ async fn pictures() {
             for (theme, width) in VIEWS {
                 browser.prefer(theme).await;
                 let mut picture = browser.screenshot(width, if path.contains("dialog") { 860 } else { 540 }).await;
-                // The README shows only the top of its page.
+                // The book shows only the top of its page.
                 if name == "overview" {
                     browser.resize(width, 760).await;
                     picture = browser.client.screenshot().await.unwrap();

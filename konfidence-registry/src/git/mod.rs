@@ -134,7 +134,17 @@ impl Git for GitProgram {
     }
 
     async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
-        self.on_host(remote, async |host| host.open(branch, message).await).await
+        self.open_with_description(remote, branch, message, "").await
+    }
+
+    async fn open_with_description(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        message: &str,
+        markdown: &str,
+    ) -> Result<PullRequest, GitError> {
+        self.on_host(remote, async |host| host.open(branch, message, markdown).await).await
     }
 
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {

@@ -15,6 +15,7 @@
 //! | `record` | what is stored for a Stage, and the phases of a release |
 //! | `exchange` | the requests to the repository that a record calls for |
 //! | `decide` | the rules |
+//! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
 use std::sync::{Arc, OnceLock};
@@ -42,6 +43,7 @@ mod port;
 #[doc(hidden)]
 pub mod project;
 mod record;
+mod review;
 mod versions;
 
 pub use domain::{Action, ClusterStore, GitStore};

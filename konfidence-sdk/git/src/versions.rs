@@ -6,9 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use futures::future::join_all;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::internal::doubts::VERSIONS;
+use konfidence_sdk_core::internal::marks::ledger::source_key;
+use konfidence_sdk_core::internal::provenance;
 use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
 use serde::{Deserialize, Serialize};
@@ -88,6 +91,8 @@ pub struct ReadVector {
     pub(crate) namespace: String,
     /// The components that are committed without a digest, each with the tag that git has. Another tag must not have moved (V2).
     pub(crate) unpinned: BTreeMap<String, String>,
+    /// The digests of the images whose labels need not be read again.
+    pub(crate) known: BTreeSet<String>,
 }
 
 /// What the rules need of a vector.
@@ -96,6 +101,7 @@ pub(crate) struct Contents {
     pub(crate) versions: Versions,
     /// The components that are a chart or an artifact of Flux, and no image.
     pub(crate) charts: BTreeSet<String>,
+    pub(crate) sources: BTreeMap<String, String>,
 }
 
 impl ReadVector {
@@ -110,12 +116,12 @@ impl ReadVector {
             .await
             .map_err(|why| Fault::Registry(foreign(&why.with_flag_remedy())))?;
         let content = stored.vector.content;
+        // The controllers send no request outside of the project's prefixes.
+        let is_admitted = |image: &Reference| open(source.as_ref(), image, &self.project, &self.namespace).is_ok();
         // A tag that git has already is not committed, and its image may have expired since.
         let is_new =
             |component: &&Component| self.unpinned.get(&component.name).is_some_and(|tag| *tag != component.version);
         for component in content.components.iter().filter(is_new) {
-            // The controllers send no request outside of the project's prefixes.
-            let is_admitted = |image: &Reference| open(source.as_ref(), image, &self.project, &self.namespace).is_ok();
             let Some(image) = component.reference(&reference).filter(is_admitted) else { continue };
             let digest = registry.resolve(&keyring.location(&image), &component.version).await;
             if digest.map_err(|why| Fault::Registry(foreign(&why.with_flag_remedy())))? != component.digest {
@@ -129,7 +135,22 @@ impl ReadVector {
             ["application/vnd.cncf.helm.", "application/vnd.cncf.flux."].iter().any(|it| kind.starts_with(it))
         };
         let charts = content.components.iter().filter(|it| it.artifact_type.as_deref().is_some_and(is_chart));
+        let mut labels = Vec::new();
+        for component in content.components.iter().filter(|it| !self.known.contains(&it.digest.to_string())) {
+            let Some(image) = component.reference(&reference).filter(is_admitted) else { continue };
+            let keyring = &keyring;
+            // Labels that cannot be read cost a link, and hold no release up.
+            labels.push(async move {
+                let url = provenance::commit(registry, keyring, &image)
+                    .await
+                    .ok()??
+                    .url
+                    .filter(|url| crate::review::is_link(url))?;
+                Some((source_key(&component.name, &component.version), url))
+            });
+        }
         Ok(Contents {
+            sources: join_all(labels).await.into_iter().flatten().collect(),
             versions: versions_in_content(&content),
             charts: charts.map(|chart| chart.name.clone()).collect(),
         })

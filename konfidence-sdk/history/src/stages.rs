@@ -7,12 +7,14 @@ use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk_core::internal::marks::journal::aborted_at;
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{
     Abort, CLEARANCE, Marked, REASON, REQUESTED_BY, ROLLBACK, generation, is_active, vector_history,
 };
 use konfidence_sdk_core::internal::not_live;
 use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::internal::versions::{committed_changes, title};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
 use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
@@ -121,10 +123,21 @@ impl StageFacts {
             self.add(releases, generation, &now);
         }
         self.note_present(releases, now.clone());
+        self.note_changes(releases);
         self.note_change_by_hand(&mut releases[0], now);
         if let Some(commit) = self.reported(COMMIT).filter(|it| it.observed_generation == Some(releases[0].generation))
         {
             releases[0].link = foreign(&commit.message);
+        }
+    }
+
+    /// Names the releases by their changes, while the Stage still knows the versions (V40).
+    fn note_changes(&self, releases: &mut [Release]) {
+        let ledger = Ledger::of(&*self.stage);
+        for release in releases.iter_mut().filter(|release| release.changes.is_empty()) {
+            if let Some((from, to)) = ledger.versions(&release.previous).zip(ledger.versions(&release.vector)) {
+                release.changes = foreign(&title(&committed_changes(&from, &to)).unwrap_or_default());
+            }
         }
     }
 

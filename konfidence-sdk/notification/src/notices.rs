@@ -1,14 +1,17 @@
 //! What the objects of a project show as having happened (N1). This is the only place that knows the kinds of other domains.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::cut;
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL};
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{
     ALLOWANCE, Abort, GATED, Marked, REASON, REQUESTED_BY, ROLLBACK, has_application,
 };
 use konfidence_sdk_core::internal::stages::namespace_of;
+use konfidence_sdk_core::internal::versions::{Versions, committed_changes, in_words, title};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::store::{Index, Key, Object, ObjectStore, Query, StoreError};
 use konfidence_sdk_core::text::OneLine;
@@ -53,6 +56,8 @@ struct Subject<'a> {
 struct Notices {
     project: String,
     templates: Vec<Arc<VectorTemplate>>,
+    /// By Stage, for those that are released through git.
+    ledgers: BTreeMap<String, Ledger>,
     found: Vec<(String, Notice)>,
 }
 
@@ -73,7 +78,11 @@ where
 
 pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<Vec<(String, Notice)>, StoreError> {
     let project = &*notifier.namespace().unwrap_or_default();
-    let mut notices = Notices { project: project.into(), templates: all(read, project).await?, found: Vec::new() };
+    let stages = named_stages(read, project).await?;
+    let ledgers = stages.iter().map(|(name, stage)| (name.clone(), Ledger::of(&**stage)));
+    let ledgers = ledgers.filter(|(_, ledger)| !ledger.entries.is_empty()).collect();
+    let mut notices =
+        Notices { project: project.into(), templates: all(read, project).await?, ledgers, found: Vec::new() };
     let (histories, policies) = (all::<StageHistory>(read, project).await?, policies(read, project).await?);
     for history in &histories {
         notices.of_history(history);
@@ -83,7 +92,7 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
             notices.of_promotion(&promotion, &policies, &histories);
         }
     }
-    let stages = named_stages(read, project).await?;
+
     for (name, stage) in &stages {
         notices.of_journal(name, stage);
         notices.of_application(name, stage);
@@ -153,8 +162,25 @@ impl Notices {
             (Notice::default(), |text: &str| cut(&OneLine(text).to_string(), MAX_TEXT).to_owned());
         (notice.event, notice.time, notice.stage, notice.page) =
             (event, Some(time.clone()), subject.stage.into(), subject.page.clone());
-        [notice.vector, notice.title, notice.detail] = [subject.vector, title, detail].map(bounded);
+        // Only here, because a title may be a part of the notice's identity.
+        let title = self
+            .name(subject.stage, subject.vector)
+            .map_or(title.into(), |name| title.replace(version(subject.vector), &name));
+        let detail = in_words(detail, &|vector| self.ledgers.get(subject.stage)?.name(vector));
+        [notice.vector, notice.title, notice.detail] = [subject.vector, &title, &detail].map(bounded);
         self.found.push((fnv(&format!("{} {event:?} {}", subject.identity, time.0), 13), notice));
+    }
+
+    fn versions(&self, vector: &str) -> Option<Versions> {
+        Some(vector)
+            .filter(|vector| !vector.is_empty())
+            .and_then(|vector| self.ledgers.values().find_map(|ledger| ledger.versions(vector)))
+    }
+
+    /// Names a vector by what it changes in a Stage that is released through git (V40).
+    fn name(&self, stage: &str, vector: &str) -> Option<String> {
+        let ledger = self.ledgers.get(stage)?;
+        ledger.name(vector).or_else(|| title(&committed_changes(&ledger.present()?, &self.versions(vector)?)))
     }
 
     fn in_stage<'a>(&self, object: &impl Object, stage: &'a str, vector: &'a str) -> Subject<'a> {
@@ -170,6 +196,9 @@ impl Notices {
 
     /// Says what a vector replaces, with the components if its template still knows them.
     fn change(&self, from: &str, to: &str) -> String {
+        if let Some((from, to)) = self.versions(from).zip(self.versions(to)) {
+            return format!("It changes {}.", title(&committed_changes(&from, &to)).unwrap_or("no version".into()));
+        }
         let statuses = self
             .templates
             .iter()

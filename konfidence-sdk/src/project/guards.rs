@@ -118,6 +118,8 @@ impl Entry<'_> {
             require("git", cfg!(feature = "git"), &spec.target)?;
             #[cfg(feature = "git")]
             risks.extend(of_git(promotion, holder, source.git.as_deref()));
+            #[cfg(feature = "git")]
+            add_warnings(&mut risks, promotion, &target, &source);
             #[cfg(not(feature = "git"))]
             let _ = holder;
         } else {
@@ -168,4 +170,18 @@ fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option
         Risk { statement: format!("promotion {name} {deed}"), names, is_hotfix: true }
     };
     crate::git::project::replaced_hotfixes(target, source, &promotion.spec.vector).into_iter().map(risk).collect()
+}
+
+/// Adds a downgrade and a database's new version, so that an approval without a look still shows them (V41).
+#[cfg(feature = "git")]
+fn add_warnings(risks: &mut Vec<Risk>, promotion: &VectorPromotion, target: &Place, source: &Place) {
+    use crate::git::project::internal::{Placed, warnings_of_versions};
+
+    let Some(stage) = target.stage.clone() else { return };
+    let source = source.stage.clone().map(|stage| Placed::new("", stage));
+    for statement in warnings_of_versions(&promotion.spec.vector, &Placed::new("", stage), source.as_ref()) {
+        if risks.iter().all(|risk| risk.statement != statement) {
+            risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
+        }
+    }
 }

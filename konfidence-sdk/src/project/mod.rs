@@ -11,9 +11,12 @@
 //! | `rehearsal` | the store of a dry run |
 //! | `operations` `pushes` | the push of an application |
 //! | `git` | the push, the set-up and the end of a project that is released through git |
+//! | `versions` | which versions each stage has, and what a candidate would change |
 //! | `schema` | the JSON schema of `konfidence.yaml` |
 
 mod builder;
+#[cfg(all(feature = "policy", any(feature = "git", all(feature = "application", feature = "delivery"))))]
+mod commands;
 mod entry;
 mod error;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
@@ -30,6 +33,8 @@ mod request;
 mod schema;
 #[cfg(test)]
 mod tests;
+#[cfg(all(feature = "git", feature = "policy"))]
+pub mod versions;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -37,6 +37,7 @@ pub(crate) struct State {
     pub(crate) comments: usize,
     pub(crate) last_branch: String,
     pub(crate) last_message: String,
+    pub(crate) last_description: String,
     merged: BTreeSet<u64>,
     deleted: BTreeSet<u64>,
 }
@@ -116,6 +117,16 @@ impl Git for Host {
     async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
         self.state().last_branch = branch.into();
         self.answer()?.open(remote, branch, message).await
+    }
+    async fn open_with_description(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        message: &str,
+        markdown: &str,
+    ) -> Result<PullRequest, GitError> {
+        self.state().last_description = markdown.into();
+        self.open(remote, branch, message).await
     }
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
         self.answer()?.close(remote, number).await

@@ -106,6 +106,7 @@ fn v15_each_of_two_applications_needs_the_version() {
     world.retarget(&json!({"observe": ["Application/shop/dev", "Application/shop/second"]}));
     world.promote("v2");
     world.sync(&json!({}));
+    world.run(300);
     world.expect("v2", "v1", "shop/second still has web v1");
     second("v2");
     world.run(1);

@@ -53,7 +53,7 @@ step "a good release, and a rollback"
 konfidence push --image web=v3 --wait
 serves dev v3
 await . waiting
-konfidence diff "$(waiting)" | grep '^+ v3'
+waiting | xargs konfidence diff | grep '^+ v3'
 approve --wait
 serves prod v3
 konfidence rollback stage/prod -m "a test" --wait

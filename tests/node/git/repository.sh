@@ -39,8 +39,8 @@ runs() {
 prod_stays() { sleep 45; has prod "$1"; [ "$(response)" = "$1" ]; }
 held() {
     runs dev "$tag"
-    await "$1" konfidence status
-    konfidence status | grep "konfidence approve $app-to-prod"
+    await "$1" status
+    status | grep "konfidence approve $app --to prod"
 }
 
 image() (
@@ -112,14 +112,14 @@ bad() {
     prod_has 'approval: false'
     commit dev bot .666
     broken=$tag
-    await "$app.*CrashLoopBackOff" konfidence status
+    await "$app.*CrashLoopBackOff" status
     # Konfidence would revert a commit of its own after 90 seconds.
     sleep 90 &
     app=cart good
     wait $!
     prod_stays "$old"
     has dev "$broken"
-    konfidence status | grep "$app.*CrashLoopBackOff"
+    status | grep "$app.*CrashLoopBackOff"
     revert_dev
     runs dev "$old"
 }
@@ -133,7 +133,9 @@ hotfix() {
     commit dev bot
     held "dev did not have \S+ $fix before $tag"
     prod_stays "$fix"
-    konfidence approve "$(konfidence status | grep -oP "konfidence approve \K$app-\S+" | sort -V | tail -n 1)"
+    status | grep "hotfix $app $fix in prod is lost"
+    refuses 'nothing was approved' konfidence approve "$app" --to prod --version "$tag"
+    approve -m "it has the fix"
     runs prod "$tag"
 }
 
@@ -154,6 +156,7 @@ revert() {
     prod_has 'pullRequest: true'
     commit dev bot
     proposed
+    api GET "repos/team/$project/pulls/$number" | jq -r .body | grep -zP "(?s)$old. → .$tag.*dev.*has run for.*by .bot.*Not examined"
     revert_dev
     await '^$' open_requests
     runs dev "$old"
@@ -178,7 +181,7 @@ amended() {
     runs dev "$tag"
     prod_stays "$(version prod)"
     [ "$(open_requests)" = "$request" ]
-    konfidence status | grep "pulls/$number"
+    status | grep "pulls/$number"
     konfidence rollback "stage/prod/$app" -m "a test"
     await 'Konfidence closes this pull request' api GET "repos/team/$project/issues/$number/comments"
     api GET "repos/team/$project/pulls/$number" | jq -e '.state == "closed" and (.merged | not)'
@@ -203,12 +206,12 @@ cut_link() {
 END
     commit dev bot
     runs dev "$tag"
-    await 'gate soak is closed' konfidence status
+    await 'gate soak is closed' status
     nft add rule ip "$project" cut tcp dport "$port" drop
     await '^Ready=Unknown.*does not answer' state dev
     sleep $((soak - 45))
     prod_stays "$old"
-    konfidence status | grep 'does not answer'
+    status | grep 'does not answer'
     state prod | grep '^Ready=True'
     restored=$EPOCHSECONDS
     nft flush chain ip "$project" cut

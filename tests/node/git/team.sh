@@ -10,8 +10,10 @@ answer() { curl -sf -m 3 "http://$(kubectl -n "$project-$1" get service web -o '
 conditions() { kubectl -n "$project-$1-stage" get stage "${2:-$1}" -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}'; }
 in_git() { api GET "repos/team/$project/raw/$1/${versions:-kustomization.yaml}"; }
 serves() { await "^$2\$" answer "$1"; in_git "$1" | grep -iq "tag: $2 # stays"; await '^Serving=True InPlace' conditions "$1"; }
-waiting() { konfidence status | grep -oP 'konfidence approve \K\S+' | sort -V | tail -n 1; }
-approve() { await . waiting; konfidence approve "$(waiting)" "$@"; }
+# Prints each note on one line.
+status() { konfidence status | sed -z 's/\n    / /g'; }
+waiting() { konfidence status | grep -oP "konfidence approve \K${app:-}.*"; }
+approve() { await . waiting; waiting | xargs konfidence approve "$@"; }
 pull_request() { await "pulls/$1 waits for its merge" conditions prod; }
 merge() { await '' api POST "repos/team/$project/pulls/$1/merge" "{\"Do\": \"$2\"}"; }
 hotfix() { git pull -q --rebase; sed -i "s/newTag: [^ ]*/newTag: $1/" dev/kustomization.yaml; publish; }

@@ -18,7 +18,7 @@ within() { echo "$2 after $((SECONDS - began)) s"; ((SECONDS - began <= $1)); }
 is_reverted_for() {
     await 'Error|CrashLoop|ImagePull' kubectl -n "$project-dev" get pods
     began=$SECONDS
-    await "$1" konfidence status
+    await "$1" status
     within 30 "$1 is named"
     await "revert to" api GET "repos/team/$project/commits?limit=1"
     within 180 "it is reverted"
@@ -68,7 +68,7 @@ colleague() {
 
 undo() {
     kubectl -n "$project-dev" rollout undo deployment/web
-    await 'Deployment.*/web runs web v1, but git has v2' konfidence status
+    await 'Deployment.*/web runs web v1, but git has v2' status
     await '^Ready=False' conditions dev
     kubectl -n "$project-dev" rollout undo deployment/web
     ready

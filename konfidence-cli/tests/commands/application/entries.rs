@@ -53,7 +53,7 @@ const THROUGH_GIT: [(Call, Result<&str, &str>, &str); 7] = [
     (
         Approve("to-prod-3", ""),
         Err("which dev/dev has rolled back"),
-        "konfidence status | grep 'konfidence reject to-prod-3'",
+        "konfidence status | grep '^web ' | grep -v '2 waits'",
     ),
     (Name("web", "2"), Err("confirm it with --allow-rolled-back"), HOTFIX),
     (Approve("to-prod-5", ""), Err("would take the hotfix cart=2 out of prod"), ""),

@@ -184,10 +184,10 @@ impl<'a> Host<'a> {
         found.map(|request| self.parse(request)).transpose()
     }
 
-    pub(super) async fn open(&self, branch: &str, description: &str) -> Result<PullRequest, GitError> {
+    pub(super) async fn open(&self, branch: &str, description: &str, markdown: &str) -> Result<PullRequest, GitError> {
         let (title, rest) = description.split_once('\n').unwrap_or((description, ""));
         // As a code block, a user's text mentions nobody and runs no quick action.
-        let text = rest.replace('\n', "\n    ");
+        let text = markdown.to_owned() + &rest.replace('\n', "\n    ");
         let title: String = title.chars().take(250).collect();
         let base = &self.remote.branch;
         let body = match self.provider {

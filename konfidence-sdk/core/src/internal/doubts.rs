@@ -64,7 +64,7 @@ impl<'a> Numbered<'a> {
 }
 
 /// Returns what the two tags alone say against the change.
-fn of_tags(name: &str, present: &str, next: &str) -> Option<String> {
+pub fn of_tags(name: &str, present: &str, next: &str) -> Option<String> {
     let old = Numbered::parse(present)?;
     match Numbered::parse(next) {
         Some(new) if new.is_lower_than(&old) => Some(format!("{name} {next} is lower than {present}")),

@@ -18,11 +18,14 @@ pub mod marks;
 pub mod named;
 pub mod pods;
 mod private;
+#[cfg(feature = "registry")]
+pub mod provenance;
 pub mod retried;
 #[cfg(feature = "sim")]
 pub mod simulated;
 pub mod stages;
 pub mod vector_version;
+pub mod versions;
 pub mod workloads;
 
 use jiff::SignedDuration;

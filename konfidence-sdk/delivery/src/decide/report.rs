@@ -2,6 +2,7 @@
 
 use konfidence_sdk_core::condition::{foreign, to_the_second};
 use konfidence_sdk_core::internal::marks::apps::InGit;
+use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
@@ -214,6 +215,7 @@ impl Rules<'_> {
         // The Stage has the first reason itself, and the messages of an application's progress repeat the others.
         let adds_nothing = |it: &Condition| match it.reason.parse() {
             Ok(Deploying) => true,
+            _ if git_target(&self.view.targets).is_some() => true,
             Ok(Migrating | Preparing | Starting | Updating) => self.has_application(),
             _ => false,
         };

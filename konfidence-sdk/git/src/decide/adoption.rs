@@ -41,11 +41,11 @@ pub(super) fn adopt(
     let Some(edit) = record.edit.as_ref().filter(|edit| edit.values == answer.values) else {
         let adoption = vector.ok().map(|vector| Adoption {
             vector,
-            commit: answer.origin.as_ref().map_or(&answer.head, |commit| &commit.id).clone(),
+            commit: answer.origin.as_ref().map_or(&answer.head, |origin| &origin.commit.id).clone(),
             author: answer
                 .origin
                 .as_ref()
-                .map(|commit| OneLine(&format!("{:.60}", commit.author)).to_string())
+                .map(|origin| OneLine(&format!("{:.60}", origin.commit.author)).to_string())
                 .unwrap_or_default(),
         });
         record.edit = Some(Edit { values: answer.values.clone(), resumed: None, adoption });

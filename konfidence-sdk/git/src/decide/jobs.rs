@@ -73,12 +73,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         history_since: troubled.and_then(|release| release.baseline.revision.clone()),
         baseline: question.pending.as_ref().map(|_| release::baseline(view, &view.record, now)),
         last: None,
-        known: view
-            .record
-            .committed
-            .as_ref()
-            .filter(|_| view.app.is_some())
-            .map(|it| (it.commit.clone(), it.values.clone())),
+        known: view.record.committed.as_ref().map(|it| (it.commit.clone(), it.values.clone())),
         max_age: Duration::ZERO,
         question,
     };

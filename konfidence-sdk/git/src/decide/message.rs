@@ -1,14 +1,15 @@
-//! The message of a commit.
+//! The message of a commit, and the description of its pull request.
 
-use std::sync::LazyLock;
-
+use jiff::Timestamp;
 use konfidence_sdk_core::text::OneLine;
+use konfidence_types::delivery::DeliveredStage;
 use kube::ResourceExt;
-use regex::Regex;
+use serde_json::json;
 
 use crate::fields;
 use crate::load::View;
 use crate::record::{Phase, Record, Release};
+use crate::review::{Placed, review, without_references};
 
 const TITLE: &str = "{stage}: {action} {versions}";
 /// Begins the line that marks a commit as a release.
@@ -44,9 +45,17 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
     lines.iter().map(|line| OneLine(line).to_string()).collect::<Vec<_>>().join("\n")
 }
 
-/// Breaks each reference to an issue. A host would close that after a word such as "fix", also in "did not fix #1".
-fn without_references(text: &str) -> String {
-    static REFERENCE: LazyLock<Option<Regex>> =
-        LazyLock::new(|| Regex::new(r"(?i-u)([#!]|\bGH-|/issues/|/work_items/)(\d)").ok());
-    REFERENCE.as_ref().map_or(String::new(), |reference| reference.replace_all(text, "$1 $2").into())
+/// Returns the evidence for a pull request (V42). A revert has its reason instead.
+pub(super) fn description(view: &View, record: &Record, release: &Release, now: Timestamp) -> Option<String> {
+    if release.phase != Phase::Proposing || view.is_active(&release.id) {
+        return None;
+    }
+    let place = |landscape: &str, stage: &DeliveredStage| {
+        Some(Placed::new(landscape, serde_json::from_value::<konfidence_types::Stage>(json!(stage)).ok()?.into()))
+    };
+    let mut target = place(view.name().split('/').next()?, &view.stage)?;
+    target.ledger = super::ledger::updated(view, record, None, now)?;
+    let others: Vec<_> =
+        view.siblings.iter().filter_map(|sibling| place(&sibling.name, sibling.stage.as_ref()?)).collect();
+    Some(review(view.promotion.as_ref()?, &target, &Vec::from_iter(&others), None, now).markdown())
 }

@@ -11,15 +11,18 @@
 //! | `watching`, `suspects` | whether the committed release runs or has failed, and what else may be the cause |
 //! | `jobs` | when the repository is asked, and Argo CD is nudged |
 //! | `reports` | the conditions, from which delivery and users learn all that |
+//! | `ledger`, `arrival` | what the Stage shows of its versions, and of the commits that have brought them |
 //! | `dropping` | which versions later vectors leave out |
 //!
 //! A decision that changes the record does little else, so every push and every report follows from a stored record.
 
 mod adoption;
+mod arrival;
 mod dropping;
 mod goal;
 mod guards;
 mod jobs;
+mod ledger;
 mod message;
 mod release;
 mod reports;
@@ -115,6 +118,7 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
         // A vector's report may activate it, after which it no longer shows what it has replaced.
         plan.steps.extend(dropping::tell_assembly(view, now));
         plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));
+        plan.steps.extend(ledger::write(view, watch.as_ref(), now));
     } else {
         plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
         plan.steps.extend(jobs::nudges(view, &record));

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
+use konfidence_sdk_core::internal::versions::alias;
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::VectorDeployment;
@@ -23,6 +24,9 @@ use crate::observe::{Observed, Sight};
 use crate::record::{Aborted, Phase};
 use crate::versions::vector_of;
 use crate::{Action, GitReleases, fields};
+
+/// Maximum length of a vector that a command names in full.
+const MAX_TYPED: usize = 48;
 
 /// What a decision has found, beside a record that it has not changed.
 struct Findings<'a> {
@@ -83,7 +87,11 @@ impl Findings<'_> {
         let flow =
             view.promotion.as_ref().map_or(format!("to-{stage}"), |it| it.spec.vector_promotion_config_name.clone());
         let keep = fields::versions(&view.target.fields, &edit.values).map_or_else(String::from, |versions| {
-            format!("keep that with `konfidence promote {flow} {}`", vector_of(&versions))
+            let vector = vector_of(&versions);
+            format!(
+                "keep that with `konfidence promote {flow} {}`",
+                if vector.len() > MAX_TYPED { alias(&vector) } else { vector }
+            )
         });
         let overwrite = format!("overwrite it with `konfidence resume stage/{stage}`");
         Some((ChangedInGit, format!("another writer has changed a version in git; {keep}, or {overwrite}")))

@@ -1,9 +1,10 @@
 //! The versions of the vectors that the rules need, which are read one at a time and kept in the record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::deployers::source::RETRIES;
+use konfidence_sdk_core::internal::marks::ledger::source_key;
 use konfidence_sdk_core::kernel::{Plan, Step};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::deployer::DeployerReason::VectorUnreadable;
@@ -41,6 +42,9 @@ pub(super) fn read(
     let committed = record.committed.as_ref().map(|release| &release.vector);
     record.versions.retain(|vector, _| needed.contains(&vector) || committed == Some(vector));
     record.versions.extend(needed.iter().filter_map(|vector| Some(((*vector).clone(), versions_in_name(vector)?))));
+    let used: BTreeSet<_> =
+        record.versions.values().flatten().map(|(name, version)| source_key(name, &version.tag)).collect();
+    record.sources.retain(|key, _| used.contains(key));
     let Some(unread) = needed.into_iter().find(|vector| !record.versions.contains_key(*vector)) else {
         return (record, None);
     };
@@ -49,6 +53,7 @@ pub(super) fn read(
         vector: unread.clone(),
         project: view.project.clone(),
         namespace: view.stage.namespace().unwrap_or_default(),
+        known: record.versions.values().flatten().map(|(_, version)| version.digest.clone()).collect(),
         unpinned: if is_candidate { unpinned(view, &record) } else { BTreeMap::new() },
     };
     let mut obstacle = None;
@@ -56,6 +61,7 @@ pub(super) fn read(
         match attempt.latest() {
             Some(Ok(contents)) => {
                 record.versions.insert(unread.clone(), contents.versions.clone());
+                record.sources.extend(contents.sources.clone());
                 record.charts.extend(contents.charts.iter().cloned());
             }
             Some(Err(why)) if Some(unread) != source(view, &record) => {

@@ -23,6 +23,8 @@ const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 const PATIENCE: SignedDuration = SignedDuration::from_secs(90);
 /// How long a later rollout may take before the stage is not ready, and how long all has to be well until a trouble has ended.
 const GRACE: SignedDuration = SignedDuration::from_mins(1);
+/// How long Argo CD or Flux may take to notice a commit. Argo CD polls every three minutes.
+const POLLING: SignedDuration = SignedDuration::from_mins(4);
 /// How long an abort waits for the history of the branch.
 const HISTORY_WAIT: SignedDuration = SignedDuration::from_secs(10);
 /// How often the objects are read while something happens, while a release waits for a person, and at rest.
@@ -38,6 +40,8 @@ pub(super) struct Watch {
     pub(super) has_failed: bool,
     /// Whether anything fails, so that the history of the branch is needed.
     pub(super) is_troubled: bool,
+    /// Whether that is a pod or a sync, and not only a change by hand.
+    pub(super) is_failing: bool,
     /// Why the wanted vector is to be aborted.
     pub(super) abort: Option<String>,
     /// The workloads that have lost their version.
@@ -102,6 +106,7 @@ pub(super) fn watch(
         ),
         has_failed: failure.is_some(),
         is_troubled: is_troubled || drift.is_some(),
+        is_failing: is_troubled,
         abort: None,
         changed_by_hand: drift.filter(|_| is_explained),
         next_look: next_look(view, &release, &verdict, now),
@@ -184,8 +189,13 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
         return (if unready == Deploying { Deploying } else { DeploymentStalled }, format!("{failure}{remark}"));
     }
     if !has_run {
+        let is_early =
+            view.active.is_some() && release.timers.entered.is_some_and(|entered| now < after(entered, POLLING));
         return match (verdict.state, verdict.source) {
             (State::Old | State::Waiting, Source::Applier) | (State::Waiting, _) => (WaitingForSync, text),
+            (State::Old | State::Unknown, _) if is_early => {
+                (WaitingForSync, "git has the new version, and the cluster does not show it yet".into())
+            }
             (State::Old | State::Unknown, _) => (Unconfirmed, format!("the release is unconfirmed, because {text}")),
             _ => (Updating, text),
         };

@@ -7,7 +7,7 @@ use konfidence_types::deployer::DeployerReason::{ChangedInGit, GitFailed, Waitin
 use kube::ResourceExt;
 
 use super::goal::{self, Goal};
-use super::{Obstacle, adoption, guards, message, release, vectors};
+use super::{Obstacle, adoption, arrival, guards, message, release, vectors};
 use crate::PullRequestState::{Closed, Conflicting, Merged};
 use crate::exchange::{Answer, Proposal, is_open};
 use crate::fields::{self, Values};
@@ -164,7 +164,7 @@ fn waiting(view: &View, record: &mut Record, pending: &Pending, proposal: &Propo
 
 fn commit(view: &View, record: &mut Record, release: Release, answer: &Answer) {
     let commit = agree(view, &answer.values, &release.values).then(|| answer.head.clone());
-    record.committed = Some(Release { commit, ..release });
+    record.committed = Some(Release { commit, arrival: arrival::of(view, answer), ..release });
     record.edit = None;
     record.held = None;
     record.serial += 1;
@@ -260,6 +260,7 @@ fn begin(
         repository: Some((view.target.url.clone(), view.target.branch.clone())),
         parent: answer.head.clone(),
         message: message::of(view, record, &release),
+        description: message::description(view, record, &release, now).unwrap_or_default(),
         branch: format!("konfidence/{}-{attempt}", goal.placed.id),
         number: None,
         head: None,

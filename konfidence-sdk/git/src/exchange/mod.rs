@@ -1,5 +1,6 @@
 //! The requests to the repository that a record calls for. They run in the background, and are safe to repeat.
 
+mod origin;
 mod proposal;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_types::git::GitTarget;
+pub(crate) use origin::Origin;
 pub(crate) use proposal::{Proposal, is_open};
 
 use crate::fault::Fault;
@@ -39,7 +41,7 @@ pub struct Exchange {
     pub(crate) history_since: Option<String>,
     /// What the cluster shows as this run begins, while a release is pending.
     pub(crate) baseline: Option<Baseline>,
-    /// For an app: a commit with the recorded values, and those. The commit that has changed them is looked for.
+    /// A commit with the recorded values, and those. The commit that has changed them is looked for.
     pub(crate) known: Option<(Option<String>, Values)>,
     /// The answer of the last run, from which this one takes what cannot have changed.
     pub(crate) last: Option<Arc<Answer>>,
@@ -59,7 +61,9 @@ pub(crate) struct Answer {
     pub(crate) baseline: Option<Baseline>,
     pub(crate) proposal: Option<Proposal>,
     /// The commit of another writer that has set the values, if that was found.
-    pub(crate) origin: Option<LoggedCommit>,
+    pub(crate) origin: Option<Origin>,
+    /// Whether the head is the commit that this run has pushed.
+    pub(crate) is_pushed: bool,
     /// Whether a comment marks a field for another updater.
     pub(crate) has_updater: bool,
     /// How often the same question has been answered in a row with the same values.
@@ -84,6 +88,7 @@ impl Exchange {
             Some(_) => Duration::ZERO,
             None => self.max_age,
         };
+        answer.is_pushed = pushed.is_some();
         answer.head = match &pushed {
             Some(head) => head.clone(),
             None => git.head(remote, max_age).await?,
@@ -91,7 +96,9 @@ impl Exchange {
         (answer.values, answer.has_updater) = fields::read_target(target, &self.files(git, &answer.head).await?)?;
         match self.last.as_ref().filter(|last| last.values == answer.values) {
             Some(last) => {
-                answer.origin.clone_from(&last.origin);
+                // It is large, so it is kept only until the record has these values.
+                let is_recorded = self.known.as_ref().is_some_and(|(_, values)| *values == answer.values);
+                answer.origin = last.origin.as_ref().filter(|_| !is_recorded).cloned();
                 answer.repetitions = if self.max_age.is_zero() { 0 } else { last.repetitions.saturating_add(1) };
             }
             None if pushed.is_none() => answer.origin = self.origin(git, &answer).await,
@@ -120,24 +127,6 @@ impl Exchange {
 
     async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, Fault> {
         Ok(fields::read_target(&self.question.target, &self.files(git, commit).await?)?.0)
-    }
-
-    /// Returns the oldest of the last commits that have the values of `answer`. Later ones have changed other lines of its files.
-    async fn origin(&self, git: &dyn Git, answer: &Answer) -> Option<LoggedCommit> {
-        let Question { remote, target, .. } = &self.question;
-        let (recorded, values) = self.known.as_ref()?;
-        let since =
-            self.last.as_ref().map(|last| &last.head).or(recorded.as_ref().filter(|_| *values != answer.values))?;
-        let mut origin = None;
-        for commit in git.log(remote, since, &answer.head).await.ok()? {
-            if target.fields.iter().any(|field| commit.files.contains(&field.file)) {
-                if self.values(git, &commit.id).await.ok().as_ref() != Some(&answer.values) {
-                    break;
-                }
-                origin = Some(commit);
-            }
-        }
-        origin
     }
 
     /// Returns the commit that it has pushed to the branch, or the pull request.

@@ -92,7 +92,8 @@ impl Exchange {
             }
             (None, None) => {
                 let pushed = self.push(git, pending).await?;
-                let opened = git.open(remote, &pending.branch, &pending.message).await?;
+                let opened =
+                    git.open_with_description(remote, &pending.branch, &pending.message, &pending.description).await?;
                 return Ok(Proposal {
                     pushed,
                     ..Proposal::new(PullRequest { state: PullRequestState::Open, ..opened })

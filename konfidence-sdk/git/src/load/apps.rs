@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::store::{Key, StoreError, Strict};
 use konfidence_types::VectorPromotion;
-use konfidence_types::delivery::DeliveredStage;
+
 use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
@@ -44,21 +44,17 @@ fn observes(target: &GitTarget, name: &Name) -> bool {
         && target.observe.contains(&format!("{:?}/{}/{}", name.kind, name.namespace, name.object))
 }
 
-pub(super) async fn complete(
+pub(super) fn complete(
     domain: &GitReleases,
-    read: &Read<'_>,
     view: &mut View,
     grants: &Grants,
     kubeconfigs: Kubeconfigs,
     is_granted: &(dyn Fn(&str) -> bool + Sync),
-) -> Result<(), StoreError> {
+) {
     let name = view.stage.name_any();
     let source_name = view.target.app.as_ref().and_then(|app| app.source.clone()).unwrap_or_default();
-    let mut source = None;
-    if let Some(namespace) = grants.others.get(&source_name) {
-        source =
-            read.get(&Key::<DeliveredStage>::new(namespace, &name)).await?.found().map(|stage| InGit::of(&**stage));
-    }
+    let source = view.siblings.iter().find(|sibling| sibling.name == source_name);
+    let source = source.and_then(|sibling| sibling.stage.as_deref()).map(InGit::of);
     let sighting = apps::observe(domain.clusters.as_deref(), &kubeconfigs, &name, &view.target, is_granted);
     view.observed = sighting.observed;
     for object in &mut view.observed {
@@ -77,7 +73,6 @@ pub(super) async fn complete(
         grants: domain.grants.clone(),
         interval: domain.interval,
     });
-    Ok(())
 }
 
 /// Returns the promotion of the wanted vector until git has that. What is read of it does not change once it has started.

@@ -54,6 +54,7 @@ pub(crate) struct Sibling {
     pub(crate) name: String,
     namespace: String,
     pub(crate) target: Option<GitTarget>,
+    pub(crate) stage: Option<Arc<DeliveredStage>>,
 }
 
 pub(crate) struct View {
@@ -210,7 +211,7 @@ pub(crate) async fn load(
     let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(Box::new(view))) };
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
     if view.target.app.is_some() {
-        apps::complete(domain, read, &mut view, &grants, kubeconfigs, &is_granted).await?;
+        apps::complete(domain, &mut view, &grants, kubeconfigs, &is_granted);
         view.promotion = apps::promotion(read, &view, &grants.parent, memory).await?;
     } else {
         let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
@@ -253,7 +254,11 @@ async fn siblings(read: &Read<'_>, grants: &Grants, app: Option<&str>) -> Result
                 .and_then(|holder| holder.spec.git.clone()),
             None => git_target(&read.list(&Query::within(namespace)).await?).and_then(|holder| holder.spec.git.clone()),
         };
-        all.push(Sibling { name: name.clone(), namespace: namespace.clone(), target });
+        let stage = match app {
+            Some(app) => read.get(&Key::<DeliveredStage>::new(namespace, app)).await?.present().cloned(),
+            None => read.list(&Query::<DeliveredStage>::within(namespace)).await?.items.pop(),
+        };
+        all.push(Sibling { name: name.clone(), namespace: namespace.clone(), target, stage });
     }
     Ok(all)
 }

@@ -180,6 +180,17 @@ pub trait Git: Send + Sync + 'static {
     /// Opens a pull request from `branch`. The first line of `message` is its title.
     async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError>;
 
+    /// Opens a pull request whose description begins with `markdown`. By default that is left out.
+    async fn open_with_description(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        message: &str,
+        _markdown: &str,
+    ) -> Result<PullRequest, GitError> {
+        self.open(remote, branch, message).await
+    }
+
     /// Adds a comment to a pull request.
     async fn comment(&self, remote: &Remote, _number: u64, _text: &str) -> Result<(), GitError> {
         Err(GitError::Refused(format!("the pull requests of {} take no comments", remote.url)))

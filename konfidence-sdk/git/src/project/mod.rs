@@ -32,10 +32,12 @@ use crate::record::{Phase, Record, Release};
 pub use crate::versions::{Version, Versions, vector_of, versions_in_content, versions_in_name};
 use crate::{Files, Git, GitStore, Remote, access, fields, load};
 
-/// What the command needs to set apps up. It is not promised to other programs.
+/// What the command, the console and the SDK's entry need. It is not promised to other programs.
 pub mod internal {
     pub use super::appliers::Appliers;
     pub use super::apps::*;
+    pub use crate::review::{Placed, Review, Run, review, warnings_of_versions};
+    pub use konfidence_sdk_core::internal::provenance;
 }
 
 /// The files of a stage at the head of its branch.

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::marks::apps::Adoption;
+use konfidence_sdk_core::internal::marks::ledger::Arrival;
 use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};
 use serde::{Deserialize, Serialize};
@@ -29,6 +30,9 @@ pub(crate) struct Record {
     /// The version that git had for a component while the Stage's vector lacked it. A rollback to such a vector restores that.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) unversioned: Versions,
+    /// By `COMPONENT=TAG`, the page of the commit that the labels of an image in `versions` name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) sources: BTreeMap<String, String>,
     /// The adopted hotfixes, by component.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) hotfixes: BTreeMap<String, Hotfix>,
@@ -92,6 +96,8 @@ pub(crate) struct Release {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) note: Option<String>,
     pub(crate) timers: Timers,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) arrival: Option<Arrival>,
 }
 
 impl Release {
@@ -165,6 +171,9 @@ pub(crate) struct Pending {
     /// The head on which it was decided.
     pub(crate) parent: String,
     pub(crate) message: String,
+    /// The evidence for its pull request, as Markdown.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) description: String,
     /// The branch of its pull request, which no other attempt uses.
     pub(crate) branch: String,
     pub(crate) number: Option<u64>,

@@ -5,14 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::internal::versions::in_words;
+use konfidence_types::Stage;
 use konfidence_types::pushes::Origin;
 
 use crate::kernel::Fact;
+pub(super) use crate::project::commands::with_project;
 use crate::promotion::split_vector;
 
-/// The commands that messages name, and that take the project with `-n`.
-const OF_A_PROJECT: [&str; 10] =
-    ["abort", "continue", "detach", "explain", "override", "resume", "retry", "rollback", "status", "suspend"];
 /// Maximum number of characters that are shown of a commit's subject.
 const MAX_SUBJECT: usize = 50;
 /// Number of hexadecimal digits from which a version is taken for a hash.
@@ -37,6 +38,17 @@ impl Wording {
         (!origins.is_empty()).then(|| Self { project: project.into(), repositories, subjects })
     }
 
+    /// Returns that of a project that is released through git. The first of `stages` that knows a vector names it.
+    pub fn through_git<'a>(project: &str, stages: impl IntoIterator<Item = &'a Stage>) -> Self {
+        let mut subjects = BTreeMap::new();
+        for ledger in stages.into_iter().map(Ledger::of) {
+            for vector in ledger.assembled.keys() {
+                subjects.entry(vector.clone()).or_insert(ledger.name(vector).unwrap_or_default());
+            }
+        }
+        Self { project: project.into(), repositories: BTreeSet::new(), subjects }
+    }
+
     /// Returns the subject of the commit, for each vector whose version says nothing to a person.
     pub fn subjects(&self) -> &BTreeMap<String, String> {
         &self.subjects
@@ -45,6 +57,9 @@ impl Wording {
     /// Returns `text` with versions in place of the project's vectors, and with `-n` in its commands.
     pub fn text(&self, text: &str) -> String {
         let completed = with_project(text, &self.project);
+        if self.repositories.is_empty() {
+            return in_words(&completed, &|vector| self.subjects.get(vector).cloned());
+        }
         // Two repositories can have the same version.
         if self.repositories.iter().filter(|repository| text.contains(*repository)).count() != 1 {
             return completed;
@@ -89,19 +104,6 @@ fn subject(origin: &Origin) -> Option<String> {
     (is_hash && !shown.is_empty()).then_some(shown)
 }
 
-/// Adds `-n` to each command in backquotes that needs the project, and lacks it.
-pub(super) fn with_project(text: &str, project: &str) -> String {
-    let parts: Vec<_> = text.split('`').collect();
-    let complete = |(place, part): (usize, &&str)| {
-        let words: Vec<_> = part.split(' ').collect();
-        let is_command = place % 2 == 1 && place + 1 < parts.len();
-        let lacks_it =
-            matches!(words[..], ["konfidence", verb, ..] if OF_A_PROJECT.contains(&verb) && !words.contains(&"-n"));
-        if is_command && lacks_it { format!("{part} -n {project}") } else { (*part).to_owned() }
-    };
-    parts.iter().enumerate().map(complete).collect::<Vec<_>>().join("`")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -126,7 +128,7 @@ mod tests {
         for whole in [
             "it asks for other.r.example/vector:1.0",
             "r.example/eu/vector:1.0 is not r.example/vector:1.0",
-            "run `konfidence promote to-prod r.example/vector:1.0`",
+            "run `konfidence promote to-prod r.example/vector:1.0 -n shop`",
             "it waits: konfidence promote to-prod r.example/vector:1.0 -n shop",
         ] {
             assert_eq!(shown(whole), whole);

@@ -22,6 +22,7 @@
 //! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
 //! | `unproven`, `recalled` | Stage | policy | promotion |
 //! | those of [`apps`] | Stage, promotion | git, promotion | git, promotion, policy |
+//! | those of [`ledger`] | Stage | git, policy | history, notification, users |
 //! | [`journal`] | Stage | policy, promotion, cluster | history, notification |
 //! | `activated` | Stage in another cluster | cluster, promotion | promotion, policy, application |
 //! | `taken-back` | Stage in another cluster | cluster | promotion, policy |
@@ -34,6 +35,7 @@
 pub mod apps;
 pub mod incidents;
 pub mod journal;
+pub mod ledger;
 pub mod remote;
 
 use std::collections::BTreeMap;

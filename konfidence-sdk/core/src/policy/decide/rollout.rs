@@ -15,6 +15,7 @@ use super::{Checked, Rules, overrides, warning};
 use crate::clock::after;
 use crate::event::{Event, Severity};
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
+use crate::internal::marks::ledger::note_passed;
 use crate::internal::marks::remote::{ATTENDANCE, ATTENDED, end_of_share};
 use crate::internal::marks::{
     ABORTED, ALLOWANCE, Abort, Allowance, Marked, RECALLED, Recall, has_application, is_in_place, vector_history,
@@ -105,9 +106,15 @@ impl Rules<'_> {
                 // An old cache of the source looks the same.
                 self.facts.settled(Live)?;
             }
+            let step = progress.step;
+            let checks = progress.checks().into_iter().map(|check| check.name);
+            let needed: Vec<_> = checks.filter(|check| progress.needs(check)).collect();
             if let Some(reason) = withdrawal.or_else(|| self.advance(progress, &mut draft.journal, is_open).err()) {
                 self.abort(draft, reason);
                 return Ok(());
+            }
+            if progress.step > step {
+                note_passed(&mut draft.stage, needed);
             }
         }
         Self::await_proof(draft);

@@ -11,6 +11,7 @@ use crate::condition::foreign;
 use crate::event::Severity;
 use crate::internal::marks::apps::InGit;
 use crate::internal::marks::journal::Decision;
+use crate::internal::marks::ledger::note_passed;
 use crate::internal::marks::{
     Marked, RECALLED, Recall, UNPROVEN, generation, is_rolled_back, is_unproven, vector_history,
 };
@@ -90,6 +91,7 @@ impl Rules<'_> {
             self.plan.wake_at(run.end());
         } else if is_ready && readings.iter().all(|it| it.outcome == Outcome::Passed) {
             draft.progress = None;
+            note_passed(&mut draft.stage, readings.into_iter().map(|reading| reading.name));
             set_unproven(draft, false);
         } else if self.now < deadline {
             self.plan.wake_at(deadline);

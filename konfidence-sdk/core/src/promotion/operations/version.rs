@@ -7,6 +7,8 @@ use kube::core::ResourceExt;
 
 use super::project::Project;
 use super::refusal::Refusal;
+use crate::internal::marks::ledger::Ledger;
+use crate::internal::versions::alias;
 use crate::kernel::{Reader, Reconciler};
 use crate::promotion::Promotions;
 use crate::promotion::objects::state::Phase;
@@ -79,6 +81,12 @@ impl Reconciler<Promotions> {
         known.extend(promotions.iter().map(|promotion| &*promotion.spec.vector));
         if !is_version(text) {
             return Ok(ResolvedVector { vector: text.to_owned(), is_known: known.contains(text) });
+        }
+
+        let target = project.stages.get(&(found.spec.target.landscape.clone(), found.spec.target.name.clone()));
+        let mut in_git = target.into_iter().flat_map(|stage| Ledger::of(&**stage).entries);
+        if let Some(entry) = in_git.find(|entry| alias(&entry.vector) == text) {
+            return Ok(ResolvedVector { vector: entry.vector, is_known: true });
         }
 
         // A promotion that has not succeeded may carry any vector that its creator chose.

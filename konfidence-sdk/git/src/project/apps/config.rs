@@ -93,6 +93,8 @@ pub(super) struct AppsEntry {
     /// Whether an app that lacks a stage is promoted across that gap.
     #[serde(default)]
     pub(super) skip_missing_stages: bool,
+    /// The page with the changes of an app's source code, such as `https://github.com/acme/{app}/compare/{from}...{to}`.
+    pub(super) changes: Option<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -215,6 +217,14 @@ impl AppsEntry {
                 place,
                 "an entry needs `fields`, and `argocd` or `flux`, as in argocd: \"argocd/{app}-{stage}\"",
             ));
+        }
+        if self
+            .changes
+            .as_ref()
+            .is_some_and(|url| crate::review::filled_url(&fill(url, "app", "{"), "a", "1", "2").is_none())
+        {
+            let remedy = "write an https:// URL of at most 400 characters, with no other placeholder than {app}, {component}, {from} and {to}";
+            return Err(Mistake::new(format!("{place}.changes"), remedy));
         }
         for (index, field) in self.fields.iter().enumerate() {
             field.check(self.name.is_some()).map_err(|why| Mistake::new(format!("{place}.fields[{index}]"), why))?;

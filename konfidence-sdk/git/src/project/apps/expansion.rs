@@ -216,7 +216,9 @@ impl Expansion<'_> {
             let mut target = environment.target.clone();
             target.fields.extend(paired.iter().filter(|found| found.stage == index).map(|found| found.field.clone()));
             target.observe = entry.observed(app, &environment.name);
-            target.app.get_or_insert_default().source = source_of(index).cloned();
+            let settings = target.app.get_or_insert_default();
+            settings.source = source_of(index).cloned();
+            settings.changes = entry.changes.as_ref().map(|url| url.replace(crate::glob::APP, app));
             if target.fields.len() > MAX_FIELDS {
                 return Err(format!("it has more than {MAX_FIELDS} fields in {}; split it", environment.name));
             }

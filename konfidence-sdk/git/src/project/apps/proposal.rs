@@ -217,6 +217,7 @@ impl Apps {
         for entry in &self.entries {
             lines.extend(fields_lines(&entry.fields));
             lines.push("  argocd: \"simulated/{app}.{stage}\"".into());
+            lines.extend(entry.changes.iter().map(|url| format!("  changes: {}", scalar(url))));
             lines.extend(entry.name.iter().map(|name| format!("  name: {}", scalar(name))));
             lines.push(format!(
                 "  except: {}\n  skipMissingStages: {}",

@@ -3,6 +3,7 @@
 mod clusters;
 mod histories;
 mod stories;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

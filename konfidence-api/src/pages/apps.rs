@@ -1,0 +1,170 @@
+//! The first page of a project that is released through git: its apps by stage, with the decisions in their cells (V40).
+
+use std::collections::BTreeMap;
+
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::versions::internal::{Placed, abbreviated, table, tag};
+use konfidence_sdk::project::versions::{Cell, Next, Note, Review, Row, State, VersionTable};
+use konfidence_sdk::store::Key;
+use konfidence_sdk::types::{SourceRef, VectorPromotion};
+use maud::{Markup, html};
+
+use super::dialog::Dialog;
+use super::links::end_link;
+use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED, WAITING, card, here, nothing, paged, title};
+use super::text::{capital, plural, sentence};
+use super::{Page, flow_dialogs, reviews};
+use crate::problem::Answer;
+use crate::read::{self, Call, Flow};
+
+/// Maximum number of rows of a table that also shows the apps which are the same in all stages.
+const MAX_WHOLE: usize = 10;
+/// Maximum number of notes on a page.
+const MAX_NOTES: usize = 50;
+
+/// By the names of their promotions.
+type Decisions<'a> = BTreeMap<&'a str, &'a Review>;
+
+async fn read(call: &Call, stages: &[Placed]) -> Answer<VersionTable> {
+    let overview = Box::pin(call.cached_promotions().overview(&call.project)).await?;
+    let mut gates = Vec::new();
+    for placed in stages {
+        gates.extend(read::gates(call, &call.project, &placed.landscape, &placed.stage).await?);
+    }
+    Ok(table(&overview, stages, &read::visible(call, &call.project).await?, &gates, call.now()))
+}
+
+pub(super) async fn page(call: &Call, stages: &[Placed]) -> Answer<Page> {
+    let VersionTable { stages: columns, mut rows, mut notes, mut decisions, .. } = read(call, stages).await?;
+    let filter = call.parameter("filter").trim().to_lowercase();
+    if !filter.is_empty() {
+        rows.retain(|row| fits(row, &filter));
+        let has_app = |app: &String| rows.iter().any(|row| row.name.split('/').next() == Some(app));
+        notes.retain(|note| note.apps.is_empty() || note.apps.iter().any(has_app));
+        let waiting: Vec<_> = rows
+            .iter()
+            .flat_map(|row| row.cells.iter().flatten())
+            .flat_map(|cell| &cell.next)
+            .flat_map(|next| &next.promotion)
+            .collect();
+        decisions.retain(|review| waiting.contains(&&review.promotion));
+    }
+    let total = rows.len();
+    rows.retain(|row| {
+        total <= MAX_WHOLE || !filter.is_empty() || !call.parameter("all").is_empty() || !row.is_settled()
+    });
+    rows.sort_by_key(|row| std::cmp::Reverse(row.state()));
+    let (shown, pager) = paged(call, &rows);
+    let by_name: Decisions<'_> = decisions.iter().map(|review| (&*review.promotion, review)).collect();
+    let lead = if call.may_list::<VectorPromotion>(&call.project).await? {
+        "What runs in each stage. An arrow leads to a version that is not there yet."
+    } else {
+        "What runs in each stage. What waits was not examined, because you may not list vectorpromotions."
+    };
+    let main = html! {
+        (title("Versions", None, &html! { (lead) }, &review_all(call, &decisions)))
+        form.row.filter action=(call.path) data-instant {
+            input name="filter" aria-label="Filter by app, version or state" placeholder="Filter by app, version or state" value=(call.parameter("filter"));
+        }
+        section.card aria-label="Versions" {
+            @if total == 0 { (nothing("No app fits this filter.")) }
+            @if !shown.is_empty() { div.scroll tabindex="0" role="group" aria-label="Apps" { table.matrix.apps {
+                thead { tr { th { "App" } @for stage in &columns { th { b { (stage) } } } } }
+                tbody { @for row in shown { tr data-key=(row.name) {
+                    th scope="row" { (row.name) }
+                    @for (stage, content) in columns.iter().zip(&row.cells) { td data-stage=(stage) {
+                        @if let Some(content) = content { (cell(call, stage, content, &by_name)) } @else { span.dim { "not in this stage" } }
+                    } }
+                } } }
+            } } }
+            @if let hidden @ 1.. = total - rows.len() { footer {
+                (DONE.shape()) span.grow { (plural(hidden, "app")) (if hidden == 1 { " is" } else { " are" }) " the same in all stages." }
+                a.text href=(here(call, &[("all", "true")])) { "Show all" }
+            } }
+        }
+        (pager)
+        @if !notes.is_empty() { (reasons(&notes)) }
+    };
+    Ok(Page::list("Versions", main).with(Box::pin(dialog(call, stages)).await?))
+}
+
+fn fits(row: &Row, filter: &str) -> bool {
+    let texts = row.cells.iter().flatten().flat_map(|cell| [cell.version.clone(), cell.to_string()]);
+    texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
+}
+
+async fn dialog(call: &Call, stages: &[Placed]) -> Answer<Option<Dialog>> {
+    let of = call.parameter("of");
+    if call.parameter("dialog") != "approve" {
+        return Ok(None);
+    }
+    let promotions = call.list::<VectorPromotion>().await?;
+    if of.contains(',') {
+        return reviews::several(call, stages).await.map(Some);
+    }
+    if let Some(promotion) = promotions.iter().find(|promotion| promotion.name_any() == of)
+        && let Some(flow) =
+            Flow::load(&call.service, &Key::new(&*call.project, &*promotion.spec.vector_promotion_config_name)).await?
+    {
+        return flow_dialogs::approve(call, &flow, promotion).await.map(Some);
+    }
+    Ok(Some(Dialog::gone(&format!("the promotion {of}"))))
+}
+
+fn review_all(call: &Call, decisions: &[Review]) -> Markup {
+    let names: Vec<_> = decisions.iter().take(reviews::MAX_REVIEWED).map(|review| &*review.promotion).collect();
+    html! { @if !names.is_empty() {
+        a.button.primary href=(here(call, &[("dialog", "approve"), ("of", &names.join(","))])) data-opens {
+            "Review " @if names.len() < decisions.len() { (names.len()) " of " } (plural(decisions.len(), "release")) "…"
+        }
+    } }
+}
+
+fn look(state: State) -> Look {
+    match state {
+        State::Failed | State::NotReady | State::Unknown => FAILED,
+        State::WaitsForApproval | State::WaitsForMerge => BLOCKED,
+        State::WaitsForGates | State::WaitsForSource => WAITING,
+        State::Held | State::Aborted => PAUSED,
+        State::Deploying => ACTIVE,
+        _ => NOTE,
+    }
+}
+
+fn badge(state: State) -> Markup {
+    look(state).badge(capital(&state.to_string()).trim_end_matches('.'))
+}
+
+fn cell(call: &Call, stage: &str, shown: &Cell, decisions: &Decisions<'_>) -> Markup {
+    html! { div.row.wrap {
+        a href=(end_link(&call.project, &SourceRef::stage(stage, &shown.stage_name))) title=(shown.version) { code { b { (abbreviated(tag(&shown.version))) } } }
+        @if shown.state != State::Running { (badge(shown.state)) }
+        @for version in &shown.next { (next(call, version, decisions)) }
+    } }
+}
+
+fn next(call: &Call, next: &Next, decisions: &Decisions<'_>) -> Markup {
+    let version = abbreviated(&next.version);
+    html! {
+        @match next.state {
+            State::Failed => (FAILED.badge(&format!("{version} failed and was reverted"))),
+            State::Aborted => (PAUSED.badge(&format!("{version} was aborted"))),
+            state => { code title=(next.version) { "→ " (version) } (reviews::outward(next.link.as_ref(), &badge(state))) },
+        }
+        @if let Some(review) = next.promotion.as_deref().and_then(|name| decisions.get(name)) {
+            a.button href=(here(call, &[("dialog", "approve"), ("of", &review.promotion)])) data-opens {
+                "Review…" span.unseen { " " (review.app) " for " (review.stage) }
+            }
+            @if !review.warnings.is_empty() { span.toned.blocked.small title=(review.warnings.join("; ")) { (plural(review.warnings.len(), "warning")) } }
+        }
+    }
+}
+
+fn reasons(notes: &[Note]) -> Markup {
+    let aside =
+        if notes.len() > MAX_NOTES { format!("the first {MAX_NOTES} of {}", notes.len()) } else { String::new() };
+    let items = html! { ol.items { @for note in notes.iter().take(MAX_NOTES) {
+        (look(note.state).item(&html! { b { (note.subject()) } p { (sentence(&note.text)) } }))
+    } } };
+    card("What fails or waits, and why", &aside, &items)
+}

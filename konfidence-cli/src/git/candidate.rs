@@ -1,0 +1,99 @@
+//! A promotion that a user names by its app and its stage, and its review as text (V41, V43).
+
+use clap::Args;
+use konfidence_sdk::project::ProjectError;
+use konfidence_sdk::project::versions::Review;
+
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::format::{quote, wrapped};
+use crate::name;
+
+// No doc comment: clap would take it for the description of the command.
+#[derive(Args)]
+pub(crate) struct CandidateArgs {
+    /// The stage for which the app waits; NAME is then the app
+    #[arg(long, value_name = "STAGE", value_parser = name::object)]
+    to: Option<String>,
+
+    /// With --to: the version that waits, as `status` prints it
+    #[arg(id = "app_version", value_name = "VERSION", long = "version", requires = "to", value_parser = name::text)]
+    version: Option<String>,
+}
+
+impl CandidateArgs {
+    /// Returns the candidate that the user may mean, which is the newest by default. `None`: `app` is the name of a promotion.
+    pub(crate) async fn find(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
+        Ok(self.fitting(cluster, app).await?.into_iter().next())
+    }
+
+    /// Like [`find`](Self::find), but fails with the review unless the version names all that it changes.
+    pub(crate) async fn exactly(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
+        let fitting = self.fitting(cluster, app).await?;
+        let Some(newest) = fitting.first() else { return Ok(None) };
+        let mut named =
+            fitting.iter().filter(|review| self.version.as_ref().is_some_and(|version| review.is_named_by(version)));
+        if let Some(first) = named.next().filter(|first| named.all(|other| other.vector == first.vector)) {
+            return Ok(Some(first.clone()));
+        }
+        lines(newest).iter().flat_map(|line| line.lines()).for_each(quote);
+        Err(Failure::Refused(format!(
+            "nothing was approved; to approve exactly this, run `{}`",
+            command(newest, &cluster.namespace)
+        )))
+    }
+
+    /// Returns the candidates with the version, or else those with its tag.
+    async fn fitting(&self, cluster: &Cluster, app: &str) -> Result<Vec<Review>, Failure> {
+        let Some(stage) = &self.to else { return Ok(Vec::new()) };
+        let missing =
+            |what: String| Failure::NotFound(format!("{what}; see `konfidence status -n {}`", cluster.namespace));
+        let mut all = match cluster.in_project(async |project| project.candidates(app, stage).await).await {
+            Err(ProjectError::UnknownLandscape { .. }) => {
+                return Err(missing(format!("project {} has no stage {stage} that you may read", cluster.namespace)));
+            }
+            all => all?,
+        };
+        if all.is_empty() && crate::hints::has_app(cluster, app).await == Some(false) {
+            return Err(missing(format!("project {} has no app {app}", cluster.namespace)));
+        }
+        let newest =
+            all.first().ok_or_else(|| missing(format!("no version of {app} waits for {stage}")))?.title.clone();
+        let Some(version) = &self.version else { return Ok(all) };
+        let is_exact = all.iter().any(|review| review.version == *version);
+        all.retain(|review| {
+            let mut versions = review.changes.iter().flatten().flat_map(|change| &change.to).chain([&review.version]);
+            review.version == *version
+                || (!is_exact && versions.any(|own| own.split('@').next() == version.split('@').next()))
+        });
+        if all.is_empty() {
+            return Err(missing(format!("{app} {version} does not wait for {stage}, but {newest} does")));
+        }
+        Ok(all)
+    }
+}
+
+pub(crate) fn command(review: &Review, project: &str) -> String {
+    let Review { app, stage, version, .. } = review;
+    format!("konfidence approve {app} --to {stage} --version {version} -n {project}")
+}
+
+/// Returns a review as escaped lines.
+pub(crate) fn lines(review: &Review) -> Vec<String> {
+    let mut lines = Vec::new();
+    for change in review.changes.iter().flatten() {
+        lines.push(format!("{}: {change}", review.stage));
+        lines.extend(change.link.iter().map(|link| format!("  source: {link}")));
+    }
+    lines.extend(lines.is_empty().then(|| format!("{}: {}", review.stage, review.title)));
+    lines.extend(review.warnings.iter().map(|warning| format!("warning: {warning}")));
+    lines.extend(review.runs.is_empty().then(|| "no other stage has a record of it".into()));
+    for run in &review.runs {
+        lines.push(format!("in {}, it {run}", run.stage));
+        lines.extend(
+            run.commits.iter().map(|commit| format!("  commit {} by {}: {}", commit.id, commit.author, commit.subject)),
+        );
+    }
+    lines.extend(review.not_examined.iter().map(|text| format!("not examined: {text}")));
+    lines.iter().map(|line| wrapped(line)).collect()
+}

@@ -1,0 +1,51 @@
+//! `konfidence status` for a project that is released through git (V40).
+
+use comfy_table::ContentArrangement;
+use konfidence_sdk::project::versions::VersionTable;
+
+use super::candidate::command;
+use crate::format::{WIDTH, table, wrapped};
+
+/// Maximum number of rows of a table that also shows the apps which are the same in all stages.
+const MAX_WHOLE: usize = 10;
+
+/// Returns the lines, which are escaped.
+pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> Vec<String> {
+    let shown = versions.rows.iter().filter(|row| shows_all || versions.rows.len() <= MAX_WHOLE || !row.is_settled());
+    let rows = shown.map(|row| {
+        let cells = row.cells.iter().map(|cell| cell.as_ref().map_or("-".into(), ToString::to_string));
+        [row.name.clone()].into_iter().chain(cells).collect()
+    });
+    let rows: Vec<Vec<_>> = rows.collect();
+    let mut lines = Vec::new();
+    if !rows.is_empty() {
+        let mut table = table(&[&["app".into()], &*versions.stages].concat(), &rows);
+        // With more than four stages, narrower columns would break most versions.
+        let width = usize::from(WIDTH).max(20 * (versions.stages.len() + 1));
+        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width.try_into().unwrap_or(u16::MAX));
+        lines.push(table.trim_fmt());
+    }
+    match versions.rows.len() - rows.len() {
+        0 => {}
+        1 => lines.push("1 app is the same in all stages; --all shows it".into()),
+        hidden => lines.push(format!("{hidden} apps are the same in all stages; --all shows them")),
+    }
+    lines.extend((!versions.notes.is_empty() || !versions.decisions.is_empty()).then(String::new));
+    lines.extend(versions.notes.iter().map(|note| wrapped(&format!("{}: {}", note.subject(), note.text))));
+    for review in &versions.decisions {
+        let subject = format!("{} in {}:", review.app, review.stage);
+        let command = command(review, project);
+        let gap = if subject.len() + command.len() < WIDTH.into() { " " } else { "\n  " };
+        lines.push(format!("{subject}{gap}{command}"));
+        match review.changes.as_deref() {
+            Some([_]) => {}
+            Some(_) => lines.push(wrapped(&format!("  it covers {}", review.title))),
+            None => lines.push(wrapped(&format!(
+                "  its versions were not examined: `konfidence diff {} -n {project}`",
+                review.promotion
+            ))),
+        }
+        lines.extend(review.warnings.iter().map(|warning| wrapped(&format!("  warning: {warning}"))));
+    }
+    lines
+}

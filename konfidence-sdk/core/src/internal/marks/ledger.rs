@@ -1,0 +1,158 @@
+//! What a Stage that is released through git shows to people. No release is decided on it (V40, V41).
+//!
+//! It is on the Stage so that a reader needs neither a registry, nor the repository, nor a further permission.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use konfidence_types::Stage;
+use konfidence_types::extension::Extension;
+use kube::Resource;
+use serde::{Deserialize, Serialize};
+
+use super::Marked;
+use crate::internal::versions::{Versions, committed_changes};
+
+/// Stage: written by the domain `git`.
+pub const LEDGER: Extension<Ledger> = Extension::new("konfidence.cloud/versions");
+/// Stage: the checks that its last vectors have passed, newest first. Policy writes it.
+pub const PASSED: Extension<Vec<(String, BTreeSet<String>)>> = Extension::new("konfidence.cloud/passed");
+
+/// Maximum number of vectors in each of the two.
+const MAX_ENTRIES: usize = 12;
+/// Size of a ledger from which it forgets all but its two newest entries, the oldest first.
+const MAX_BYTES: usize = 32 << 10;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Ledger {
+    /// The vectors that git has had, newest first and each once.
+    pub entries: Vec<Entry>,
+    /// What git has, unless the name of the first entry says that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub in_git: Option<Versions>,
+    /// The versions of the assembled vectors among the entries, and of the one that the Stage asks for.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub assembled: BTreeMap<String, Versions>,
+    /// The components that have a person's version.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub hotfixes: BTreeSet<String>,
+    /// The image of each component that is known to keep data.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub databases: BTreeMap<String, String>,
+    /// The app's template of a link to the changes of its source code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes_url: Option<String>,
+    /// By `COMPONENT=TAG`, the page of the commit that the image's labels name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sources: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Entry {
+    pub vector: String,
+    /// `None`: the commits could not be read, or git had it at the set-up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arrival: Option<Arrival>,
+    /// From its activation until git got the next vector.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub active: Option<(Timestamp, Timestamp)>,
+    /// If it was failing when it was last observed: the components in the failing workloads, as far as those are known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failing: Option<BTreeSet<String>>,
+    /// What [`Ledger::hotfixes`] was with it, for a rollback to it.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub hotfixes: BTreeSet<String>,
+}
+
+/// How versions have come into a stage's files.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Arrival {
+    /// The commit that has set the versions, and then some of those that have changed `config`.
+    pub commits: Vec<Commit>,
+    /// The stage's own files in which something else has changed since its previous versions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub config: Vec<String>,
+}
+
+/// A commit in the team's repository. Nothing has verified its texts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Commit {
+    /// The first digits of its id.
+    pub id: String,
+    /// The name of its author.
+    pub author: String,
+    /// The beginning of its message.
+    pub subject: String,
+    /// Its page, if the repository has an HTTPS URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link: Option<String>,
+}
+
+impl Ledger {
+    /// Returns that of `stage`. It is empty for a Stage that is not released through git.
+    pub fn of(stage: &impl Resource) -> Self {
+        stage.value(&LEDGER).unwrap_or_default()
+    }
+
+    /// Returns the versions that git has.
+    pub fn present(&self) -> Option<Versions> {
+        self.in_git.clone().or_else(|| self.versions(&self.entries.first()?.vector))
+    }
+
+    pub fn versions(&self, vector: &str) -> Option<Versions> {
+        Versions::in_name(vector).or_else(|| self.assembled.get(vector).cloned())
+    }
+
+    pub fn entry(&self, vector: &str) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.vector == vector)
+    }
+
+    /// Names a vector by the versions in which it differs from what git has, or had just before it.
+    pub fn name(&self, vector: &str) -> Option<String> {
+        let own = self.versions(vector)?;
+        let other =
+            self.entries.iter().find(|entry| entry.vector != vector).and_then(|entry| self.versions(&entry.vector));
+        let changes = committed_changes(&other.unwrap_or_default(), &own);
+        let differing = changes.iter().filter_map(|change| Some((&change.component, change.to.as_ref()?)));
+        Some(if changes.is_empty() { own } else { differing.collect() }.to_string())
+    }
+
+    /// Forgets the oldest entries, and what only those have needed.
+    pub fn trim(&mut self, wanted: &str) {
+        self.entries.truncate(MAX_ENTRIES);
+        loop {
+            self.assembled
+                .retain(|vector, _| vector == wanted || self.entries.iter().any(|entry| entry.vector == *vector));
+            let versions = self.assembled.values().flat_map(Versions::iter);
+            let used: BTreeSet<_> = versions.map(|(name, version)| source_key(name, version)).collect();
+            self.sources.retain(|key, _| used.contains(key));
+            if self.entries.len() <= 2 || serde_json::to_string(self).is_ok_and(|text| text.len() <= MAX_BYTES) {
+                return;
+            }
+            self.entries.pop();
+        }
+    }
+}
+
+/// Returns the key of a version in [`Ledger::sources`].
+pub fn source_key(component: &str, version: &str) -> String {
+    format!("{component}={}", crate::internal::versions::tag(version))
+}
+
+/// Notes that the vector of a Stage has passed `checks`, if the Stage is released through git.
+pub fn note_passed(stage: &mut Stage, checks: impl IntoIterator<Item = String>) {
+    let mut passed = BTreeSet::from_iter(checks);
+    if passed.is_empty() || !stage.has(&LEDGER) {
+        return;
+    }
+    let mut all = stage.value(&PASSED).unwrap_or_default();
+    passed.extend(all.extract_if(.., |(vector, _)| *vector == stage.spec.vector).flat_map(|(_, earlier)| earlier));
+    all.insert(0, (stage.spec.vector.clone(), passed));
+    all.truncate(MAX_ENTRIES);
+    stage.put(&PASSED, Some(&all));
+}

@@ -1,0 +1,89 @@
+//! The commit that has set a stage's values, and what else has changed for that stage since its previous values (V30, V41).
+
+use std::collections::BTreeSet;
+
+use super::{Answer, Exchange, Question};
+use crate::{Git, LoggedCommit, fields};
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Origin {
+    pub(crate) commit: LoggedCommit,
+    /// The commits since the previous values, or the last fifty of those.
+    pub(crate) log: Vec<LoggedCommit>,
+    /// The files of the fields in which more than a version has changed. `None`: they could not be compared.
+    pub(crate) edited: Option<Vec<String>>,
+}
+
+impl Exchange {
+    /// Finds the oldest of the last commits that have the values of `answer`. Later ones have changed other lines of its files.
+    pub(super) async fn origin(&self, git: &dyn Git, answer: &Answer) -> Option<Origin> {
+        let Question { remote, target, .. } = &self.question;
+        let (recorded, values) = self.known.as_ref()?;
+        let since =
+            recorded.as_ref().filter(|_| *values != answer.values).or(self.last.as_ref().map(|last| &last.head))?;
+        let log = git.log(remote, since, &answer.head).await.ok()?;
+        let mut origin = None;
+        for commit in &log {
+            if target.fields.iter().any(|field| commit.files.contains(&field.file)) {
+                if self.values(git, &commit.id).await.ok().as_ref() != Some(&answer.values) {
+                    break;
+                }
+                origin = Some(commit.clone());
+            }
+        }
+        Some(Origin { commit: origin?, log, edited: self.edited_files(git, since, answer).await })
+    }
+
+    async fn edited_files(&self, git: &dyn Git, since: &str, answer: &Answer) -> Option<Vec<String>> {
+        let all = &self.question.target.fields;
+        let before = self.files(git, since).await.ok()?;
+        let after = self.files(git, &answer.head).await.ok()?;
+        let mut expected = before.clone();
+        expected.extend(fields::write(all, &before, &answer.values).ok()?);
+        let files: BTreeSet<_> = all.iter().map(|field| &field.file).collect();
+        let mut edited = Vec::new();
+        for file in files {
+            if has_other_changes(before.get(file)?, expected.get(file)?, after.get(file)?) {
+                edited.push(file.clone());
+            }
+        }
+        Some(edited)
+    }
+}
+
+/// Returns whether `after` differs from what our own commit would have made of `before`.
+///
+/// Comments, quotes and indentation do not count, because bots reformat files. Nor do other lines with the key of a version, which
+/// are the versions of other apps in a shared file.
+fn has_other_changes(before: &str, expected: &str, after: &str) -> bool {
+    let [before, expected, after] = [before, expected, after].map(significant_lines);
+    let key = |line: &str| line.rsplit_once(": ").map(|(key, _)| key.to_owned());
+    let version_keys: BTreeSet<_> =
+        before.iter().zip(&expected).filter(|(old, new)| old != new).filter_map(|(old, _)| key(old)).collect();
+    let is_foreign_version = |(old, (ours, theirs)): &(&String, (&String, &String))| {
+        old == ours && key(ours) == key(theirs) && key(ours).is_some_and(|key| version_keys.contains(&key))
+    };
+    let mut differing = before.iter().zip(expected.iter().zip(&after)).filter(|(_, (ours, theirs))| ours != theirs);
+    expected.len() != after.len() || differing.any(|line| !is_foreign_version(&line))
+}
+
+fn significant_lines(text: &str) -> Vec<String> {
+    let lines = text.lines().map(|line| line.split(" #").next().unwrap_or_default().trim());
+    lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(|line| line.replace(['"', '\''], "")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn v41_only_configuration_counts_as_another_change() {
+        for (after, expected) in [
+            ("# built\n  tag: '2' # today\ntag: 7\nreplicas: 1", false),
+            ("tag: 2\ntag: 8\nreplicas: 1", false),
+            ("tag: 2\ntag: 7\nreplicas: 3", true),
+            ("tag: 2\ntag: 7\nreplicas: 1\nmode: fast", true),
+        ] {
+            let found = super::has_other_changes("tag: 1\ntag: 7\nreplicas: 1", "tag: 2\ntag: 7\nreplicas: 1", after);
+            assert_eq!(found, expected, "{after}");
+        }
+    }
+}

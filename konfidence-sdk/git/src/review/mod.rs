@@ -1,0 +1,200 @@
+//! What a candidate changes, where it has run, and what speaks against it (V41, V42).
+//!
+//! It is a function of the Stages alone, so the command, the console and a pull request show the same.
+
+mod links;
+mod runs;
+mod text;
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use konfidence_sdk_core::internal::doubts::{doubts, of_tags};
+use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::internal::marks::apps::{IN_GIT, InGit};
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
+use konfidence_sdk_core::internal::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
+use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::promotion::split_vector;
+use konfidence_sdk_impact::judge::risk_of_tags;
+use konfidence_types::{Stage, VectorPromotion};
+use kube::ResourceExt;
+pub(crate) use links::{filled_url, is_link};
+pub use runs::Run;
+use serde::Serialize;
+pub(crate) use text::without_references;
+
+/// A Stage in its Landscape.
+pub struct Placed {
+    /// The Landscape's name.
+    pub landscape: String,
+    /// The Stage.
+    pub stage: Arc<Stage>,
+    /// What it shows about git.
+    pub ledger: Ledger,
+}
+
+impl Placed {
+    /// Reads the ledger of `stage`.
+    pub fn new(landscape: &str, stage: Arc<Stage>) -> Self {
+        Self { landscape: landscape.into(), ledger: Ledger::of(&*stage), stage }
+    }
+
+    /// Returns the name of its app, in a project with `apps`.
+    pub fn app(&self) -> Option<&str> {
+        self.stage.metadata.name.as_deref().filter(|_| self.stage.has(&IN_GIT))
+    }
+}
+
+/// What an approver has to know about one promotion. Its texts are not escaped.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Review {
+    /// The name of the promotion.
+    pub promotion: String,
+    /// Its vector.
+    pub vector: String,
+    /// The app, or else the first component that changes.
+    pub app: String,
+    /// The Landscape of its target.
+    pub stage: String,
+    /// What names exactly this change: the new tag, with a code after `@` unless that tag says all.
+    pub version: String,
+    /// Its first few changes in a line, after the name of its app if they do not begin with that.
+    pub title: String,
+    /// How it differs from what git has. `None`: that is not known.
+    pub changes: Option<Vec<Change>>,
+    /// What speaks against it.
+    pub warnings: Vec<String>,
+    /// The other stages that have had it, the earliest first.
+    pub runs: Vec<Run>,
+    /// What was not examined.
+    pub not_examined: Vec<String>,
+}
+
+impl Review {
+    /// Returns whether a user who names `version` has seen all that this changes (V43).
+    ///
+    /// A tag without its code is enough for one change without a warning. Approve only if no other candidate fits too.
+    pub fn is_named_by(&self, version: &str) -> bool {
+        let is_only_change = matches!(self.changes.as_deref(), Some([only]) if only.to.as_deref() == Some(version));
+        self.version == version || (is_only_change && self.warnings.is_empty())
+    }
+}
+
+/// Reviews `promotion` by its `target` and the `others` of the same app. `read` has its versions if those come from a registry.
+pub fn review(
+    promotion: &VectorPromotion,
+    target: &Placed,
+    others: &[&Placed],
+    read: Option<Versions>,
+    now: Timestamp,
+) -> Review {
+    let vector = &promotion.spec.vector;
+    let ledgers: Vec<_> = [target].iter().chain(others).map(|placed| &placed.ledger).collect();
+    let next = ledgers.iter().find_map(|ledger| ledger.versions(vector)).or(read);
+    let mut changes = target.ledger.present().zip(next).map(|(present, next)| committed_changes(&present, &next));
+    for change in changes.iter_mut().flatten() {
+        change.link = links::of(change, &ledgers);
+    }
+    let known = changes.as_deref().unwrap_or_default();
+    let mut runs: Vec<_> = others.iter().filter_map(|other| runs::of(vector, other, target, now)).collect();
+    runs.sort_by_key(|run| run.since.unwrap_or(Timestamp::MAX));
+    let mut warnings = of_versions(promotion, known, target, others);
+    warnings.extend(runs.iter().flat_map(of_run));
+
+    let mut not_examined = vec!["the impact on the cluster, because no manifest was rendered".to_owned()];
+    not_examined.extend(changes.is_none().then(|| "its versions, because no stage has a record of them".into()));
+    not_examined.extend((!runs.is_empty()).then(|| "configuration that a stage has got after this version".into()));
+    let unread = runs.iter().filter(|run| !run.has_all_commits);
+    not_examined.extend(unread.map(|run| format!("some commits in {}, of which there is no record", run.stage)));
+    let own_version = split_vector(vector).map_or(&**vector, |(_, version)| version);
+    let unnamed = if changes.is_some() { "no change of a version" } else { own_version };
+    let prefix = target
+        .app()
+        .filter(|app| known.first().is_none_or(|first| first.component != *app))
+        .map(|app| format!("{app}: "));
+    Review {
+        promotion: promotion.name_any(),
+        vector: vector.clone(),
+        app: target
+            .app()
+            .or(known.first().map(|first| &*first.component))
+            .unwrap_or(&promotion.spec.target.name)
+            .into(),
+        stage: target.landscape.clone(),
+        version: exact_version(vector, known, target, warnings.is_empty()),
+        title: prefix.unwrap_or_default() + title(known).as_deref().unwrap_or(unnamed),
+        changes,
+        warnings,
+        runs,
+        not_examined,
+    }
+}
+
+/// A bare tag would also approve a rebuilt image, a second change, or the loss of a hotfix that came after the approver's look (V43).
+fn exact_version(vector: &str, changes: &[Change], target: &Placed, is_harmless: bool) -> String {
+    let whole = changes.first().and_then(|first| first.to.as_deref()).unwrap_or("next");
+    // It is printed in a command, so it has no character that a shell would read.
+    let typed: String = abbreviated(tag(whole))
+        .chars()
+        .filter(|letter| letter.is_ascii_alphanumeric() || "._+-".contains(*letter))
+        .take(24)
+        .collect();
+    let has_only_tags = Versions::in_name(vector).is_some() && !vector.contains('@');
+    if is_harmless && has_only_tags && changes.len() == 1 && typed == whole {
+        return typed;
+    }
+    let replaced = target.ledger.entries.first().map_or("", |entry| &entry.vector);
+    format!("{typed}@{}", fnv(&format!("{replaced} {vector}"), 6))
+}
+
+/// Returns the warnings that follow from versions alone.
+fn of_versions(promotion: &VectorPromotion, changes: &[Change], target: &Placed, others: &[&Placed]) -> Vec<String> {
+    let vector = &promotion.spec.vector;
+    let stage = &target.landscape;
+    let mut warnings = Vec::new();
+    for change in changes {
+        warnings.extend(of_change(change, &target.ledger));
+        warnings.extend(lost_hotfix(change, &target.ledger, stage));
+    }
+    let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
+    if let Some(source) = source.filter(|_| target.app().is_some() && !promotion.has(&ROLLBACK)) {
+        let mut further = doubts(&InGit::of(&*target.stage), &InGit::of(&*source.stage), &source.landscape, vector);
+        further.retain(|doubt| !warnings.contains(doubt));
+        warnings.extend(further);
+    }
+    warnings.extend(is_rolled_back(&target.stage, vector).then(|| format!("{stage} has rolled it back before")));
+    warnings
+}
+
+/// Returns what the tags of `vector` say against it in `target`: a downgrade, an app's lost hotfix, or a version that a database does not survive.
+pub fn warnings_of_versions(vector: &str, target: &Placed, source: Option<&Placed>) -> Vec<String> {
+    let next = [target].into_iter().chain(source).find_map(|placed| placed.ledger.versions(vector));
+    let changes = committed_changes(&target.ledger.present().unwrap_or_default(), &next.unwrap_or_default());
+    // With `components`, the guard of V25 names a hotfix.
+    let hotfixes =
+        changes.iter().filter_map(|change| target.app().and(lost_hotfix(change, &target.ledger, "this stage")));
+    changes.iter().flat_map(|change| of_change(change, &target.ledger)).chain(hotfixes).collect()
+}
+
+fn lost_hotfix(Change { component, from, to, .. }: &Change, ledger: &Ledger, stage: &str) -> Option<String> {
+    let (from, to) = from.as_ref().zip(to.as_ref()).filter(|_| ledger.hotfixes.contains(component))?;
+    Some(format!("the hotfix {component} {from} in {stage} is lost, unless {to} has the same fix"))
+}
+
+fn of_change(Change { component, from, to, .. }: &Change, ledger: &Ledger) -> impl Iterator<Item = String> {
+    let [from, to] = [from, to].map(|version| tag(version.as_deref().unwrap_or_default()));
+    let risk = ledger.databases.get(component).and_then(|image| risk_of_tags(image, from, to));
+    risk.map(|risk| format!("it {risk}")).into_iter().chain(of_tags(component, from, to))
+}
+
+fn of_run(run: &Run) -> impl Iterator<Item = String> {
+    let files = first_of(&run.config, 5, ", ");
+    let config =
+        format!("the configuration of {} has changed too, and this promotion does not carry that: {files}", run.stage);
+    let failure = run.has_failed.then(|| format!("in {}, it {}", run.stage, run.outcome));
+    failure.into_iter().chain((!run.config.is_empty()).then_some(config))
+}

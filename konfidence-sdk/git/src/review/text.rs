@@ -1,0 +1,94 @@
+//! A review as Markdown, in which texts from git stay text (V42).
+
+use std::fmt;
+use std::sync::LazyLock;
+
+use konfidence_sdk_core::text::OneLine;
+use regex::Regex;
+
+use super::{Review, Run};
+
+/// Maximum size of a description. GitHub takes 65,536 characters.
+const MAX_BYTES: usize = 30_000;
+
+/// Says what has become of the vector, and which checks it has passed.
+impl fmt::Display for Run {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &*self.checks {
+            [] => write!(f, "{}; no check is on record", self.outcome),
+            checks => write!(f, "{}; passed checks: {}", self.outcome, checks.join(", ")),
+        }
+    }
+}
+
+impl Review {
+    /// Returns it for a pull request.
+    pub(crate) fn markdown(&self) -> String {
+        let mut lines: Vec<_> =
+            self.warnings.iter().map(|warning| format!("> **Warning:** {}\n", prose(warning))).collect();
+        lines.push("### Changes\n".into());
+        for change in self.changes.iter().flatten() {
+            let [from, to] = [&change.from, &change.to].map(|version| code(version.as_deref().unwrap_or_default()));
+            let link = change.link.as_ref().map(|link| format!(" ([source]({link}))")).unwrap_or_default();
+            lines.push(format!("* {}: {from} → {to}{link}", code(&change.component)));
+        }
+        lines.push("\n### Where it had run when this was opened\n".into());
+        lines.extend(self.runs.is_empty().then(|| "No other stage has a record of it.".into()));
+        for run in &self.runs {
+            let since =
+                run.since.map(|since| since.strftime(", from %Y-%m-%d %H:%M UTC").to_string()).unwrap_or_default();
+            lines.push(format!("* **{}**{since}: {}", prose(&run.stage), prose(&run.to_string())));
+            for commit in &run.commits {
+                let id =
+                    commit.link.as_ref().map_or(code(&commit.id), |link| format!("[{}]({link})", code(&commit.id)));
+                lines.push(format!("  * {id} by {}: {}", code(&commit.author), code(&commit.subject)));
+            }
+        }
+        let mut text = String::new();
+        for line in lines {
+            if text.len() + line.len() > MAX_BYTES {
+                text += "\nFurther lines are left out.\n";
+                break;
+            }
+            text.extend([&line, "\n"]);
+        }
+        format!("{text}\n**Not examined:** {}.\n", prose(&self.not_examined.join("; ")))
+    }
+}
+
+/// Returns a code span, in which a host neither formats, nor links, nor mentions.
+///
+/// A squash may copy the description into its commit, where a bot's `[skip ci]` would count.
+fn code(text: &str) -> String {
+    let inert = without_references(&OneLine(text).to_string()).replace('`', "'").replace('[', "(").replace(']', ")");
+    format!("`{}`", if inert.is_empty() { " " } else { &inert })
+}
+
+/// Returns a sentence with all but its plain words as code.
+fn prose(text: &str) -> String {
+    let words = text.split(' ').map(|piece| {
+        let word = piece.trim_end_matches([',', ';', ':']);
+        if word.chars().all(|letter| letter.is_ascii_alphanumeric()) {
+            piece.into()
+        } else {
+            code(word) + &piece[word.len()..]
+        }
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+/// Breaks each reference to an issue. A host would close that after a word such as "fix", also in "did not fix #1".
+pub(crate) fn without_references(text: &str) -> String {
+    static REFERENCE: LazyLock<Option<Regex>> =
+        LazyLock::new(|| Regex::new(r"(?i-u)([#!]|\bGH-|/issues/|/work_items/)(\d)").ok());
+    REFERENCE.as_ref().map_or(String::new(), |reference| reference.replace_all(text, "$1 $2").into())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn v42_a_text_from_git_stays_text() {
+        assert_eq!(super::code("fixes #1 `x`\n/merge [skip ci]"), r"`fixes # 1 'x'\n/merge (skip ci)`");
+        assert_eq!(super::prose("it has @all, <img> and *a*"), "it has `@all`, `<img>` and `*a*`");
+    }
+}

@@ -1,0 +1,202 @@
+//! The version of each component in one Stage, with its state and what is on its way (V40).
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use konfidence_sdk_core::internal::marks::{Abort, Recall, is_active};
+use konfidence_sdk_core::internal::versions::{Versions, abbreviated, committed_changes, tag};
+use konfidence_types::condition_type::{READY, STALLED};
+use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, RETURNED};
+use konfidence_types::deployer::DeployerReason::{ChangedInGit, WaitingForMerge};
+use konfidence_types::git::COMMIT;
+use konfidence_types::{Condition, Stage, StageReason, condition};
+use kube::ResourceExt;
+use serde::Serialize;
+
+use super::Placed;
+
+/// The state of a version in a stage, from the least to the most urgent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
+pub enum State {
+    /// It was seen to run, and no failure of it has been seen since.
+    Running,
+    /// A person has committed it to this stage.
+    Hotfix,
+    /// It has yet to run in the stage before this one.
+    WaitsForSource,
+    /// It is being committed, applied or checked.
+    Deploying,
+    /// A gate of a policy is closed.
+    WaitsForGates,
+    /// Something else holds it, which a [`Note`](super::Note) names.
+    Held,
+    /// Its pull request is open.
+    WaitsForMerge,
+    /// A person has to approve it, or vote for it.
+    WaitsForApproval,
+    /// Its release was ended, by a person or before its commit.
+    Aborted,
+    /// Nothing shows what runs.
+    Unknown,
+    /// It has run, and is not ready now.
+    NotReady,
+    /// Its pods, its sync or its checks have failed.
+    Failed,
+}
+
+impl fmt::Display for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Running => "running",
+            Self::Hotfix => "hotfix",
+            Self::WaitsForSource => "waits for the stage before",
+            Self::Deploying => "deploying",
+            Self::WaitsForGates => "waits for gates",
+            Self::Held => "held",
+            Self::WaitsForMerge => "waits for merge",
+            Self::WaitsForApproval => "waits for approval",
+            Self::Aborted => "aborted",
+            Self::Unknown => "unknown",
+            Self::NotReady => "not ready",
+            Self::Failed => "failed",
+        })
+    }
+}
+
+/// One component in one stage.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Cell {
+    /// The name of the Stage object.
+    pub stage_name: String,
+    /// The version that git has, or the one before it until that runs or fails. It is written as in [`Versions`].
+    pub version: String,
+    /// Its state.
+    pub state: State,
+    /// The version that is on its way or was taken back, and then the one that waits.
+    pub next: Vec<Next>,
+}
+
+/// A version that has not become that of a [`Cell`].
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Next {
+    /// The version.
+    pub version: String,
+    /// What it waits for, or why it has ended.
+    pub state: State,
+    /// Its promotion, if that has not started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub promotion: Option<String>,
+    /// Its open pull request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link: Option<String>,
+}
+
+impl Cell {
+    pub(super) fn urgency(&self) -> State {
+        self.next.iter().map(|next| next.state).fold(self.state, State::max)
+    }
+}
+
+impl fmt::Display for Cell {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&abbreviated(tag(&self.version)))?;
+        if self.state != State::Running {
+            write!(f, " {}", self.state)?;
+        }
+        self.next.iter().try_for_each(|Next { version, state, .. }| match state {
+            State::Failed | State::Aborted => write!(f, " ({} {state})", abbreviated(version)),
+            _ => write!(f, " → {} {state}", abbreviated(version)),
+        })
+    }
+}
+
+pub(super) fn reported<'a>(stage: &'a Stage, type_: &str) -> Option<&'a Condition> {
+    condition(&stage.status.as_ref()?.conditions, type_)
+}
+
+/// Returns the report of a hotfix that a Stage with `components` has not been told to keep.
+pub(super) fn edit(stage: &Stage) -> Option<&Condition> {
+    reported(stage, CHANGED_BY_HAND).filter(|edit| edit.reason == ChangedInGit.as_str())
+}
+
+/// Returns the cells of a Stage by component, without the candidates that wait.
+pub(super) fn of(placed: &Placed) -> BTreeMap<String, Cell> {
+    let Placed { stage, ledger, .. } = placed;
+    let cell =
+        |version: &str, state| Cell { stage_name: stage.name_any(), version: version.into(), state, next: Vec::new() };
+    let Some((present, entry)) = ledger.present().zip(ledger.entries.first()) else {
+        let asked =
+            Versions::in_name(&stage.spec.vector).unwrap_or_else(|| Versions::from_iter([(stage.name_any(), "?")]));
+        return asked.iter().map(|(name, version)| (name.into(), cell(version, State::Unknown))).collect();
+    };
+    let active = stage.status.as_ref().and_then(|status| ledger.versions(&status.active.as_ref()?.vector));
+    let state = state_in_git(placed, &entry.vector, entry.failing.is_some());
+    let arriving = active.map(|active| committed_changes(&active, &present)).unwrap_or_default();
+    let wanted = ledger.versions(&stage.spec.vector).filter(|_| !is_active(stage) && stage.spec.vector != entry.vector);
+    let wanted = wanted.map(|wanted| committed_changes(&present, &wanted)).unwrap_or_default();
+    // A state is about the components that fail, or else about those that move, or else about all.
+    let mut subjects: Vec<_> = entry.failing.iter().flatten().collect();
+    if subjects.is_empty() && state != State::Unknown {
+        subjects.extend(arriving.iter().chain(&wanted).map(|change| &change.component));
+    }
+    let cells = present.iter().map(|(name, version)| {
+        let is_subject = subjects.is_empty() || subjects.iter().any(|subject| *subject == name);
+        let mut cell = cell(version, if is_subject { state } else { State::Running });
+        let arrival = arriving.iter().find(|change| change.component == name).filter(|_| edit(stage).is_none());
+        if let Some(change) = arrival.filter(|_| cell.state <= State::Deploying) {
+            cell.version = change.from.clone().unwrap_or_default();
+            cell.state = State::Running;
+            cell.next.extend(change.to.clone().map(|version| Next {
+                version,
+                state: State::Deploying,
+                promotion: None,
+                link: None,
+            }));
+        } else if cell.state == State::Running && ledger.hotfixes.contains(name) {
+            cell.state = State::Hotfix;
+        }
+        let next = wanted.iter().find(|change| change.component == name).and_then(|change| change.to.clone());
+        cell.next.extend(next.map(|version| uncommitted(placed, version)));
+        (name.to_owned(), cell)
+    });
+    cells.collect()
+}
+
+/// Returns the state of the `vector` that git has.
+fn state_in_git(placed: &Placed, vector: &str, is_failing: bool) -> State {
+    let stage = &*placed.stage;
+    let Some(ready) = reported(stage, READY).filter(|ready| ready.status != "Unknown") else { return State::Unknown };
+    let is_wanted = stage.spec.vector == vector;
+    let has_run =
+        stage.status.as_ref().and_then(|status| status.active.as_ref()).is_some_and(|active| active.vector == vector);
+    match Abort::of(stage, vector).filter(|_| !has_run) {
+        _ if edit(stage).is_some() => State::Running,
+        Some(abort) if !abort.by.is_empty() => State::Aborted,
+        Some(_) => State::Failed,
+        None if is_wanted && Recall::of(stage).is_some() => State::Failed,
+        None if has_run && (is_failing || ready.reason == StageReason::ActiveVectorNotReady.as_str()) => {
+            State::NotReady
+        }
+        None if is_failing || (is_wanted && reported(stage, STALLED).is_some()) => State::Failed,
+        None if has_run && reported(stage, RETURNED).is_none_or(|returned| returned.status == "True") => State::Running,
+        None => State::Deploying,
+    }
+}
+
+/// Returns a `version` that the Stage asks for, and that git does not have.
+fn uncommitted(placed: &Placed, version: String) -> Next {
+    let stage = &*placed.stage;
+    let request = reported(stage, COMMIT).filter(|commit| commit.reason == WaitingForMerge.as_str());
+    let progress = match Abort::of(stage, &stage.spec.vector) {
+        Some(abort) if abort.by.is_empty() && placed.ledger.entry(&abort.vector).is_some() => State::Failed,
+        Some(_) => State::Aborted,
+        None if request.is_some() => State::WaitsForMerge,
+        None if reported(stage, STALLED).is_some() => State::Held,
+        None => State::Deploying,
+    };
+    Next { version, state: progress, promotion: None, link: request.map(|request| request.message.clone()) }
+}

@@ -1,0 +1,48 @@
+//! Which of the promotions that wait for a Stage a person is asked about (V43).
+
+use konfidence_sdk_core::internal::marks::apps::{InGit, OFFER};
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::internal::marks::{Abort, Marked, awaits_source, has_withdrawn};
+use konfidence_types::condition_type::STALLED;
+use konfidence_types::{Stage, VectorPromotion};
+
+use super::cells::{State, reported};
+use crate::policy::GateState;
+use crate::promotion::PromotionOverview;
+
+/// Returns whether a promotion through git is not worth a person's look. It can still be approved by its name.
+///
+/// It has failed in its source or will never run there, or it only offers the version that a hotfix has replaced.
+pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &Stage) -> bool {
+    let vector = &promotion.spec.vector;
+    let undoes_hotfix =
+        promotion.has(&OFFER) && !Ledger::of(target).hotfixes.is_empty() && InGit::of(target).entry(vector).is_some();
+    let has_failed = |source: &Stage| {
+        source.spec.vector != *vector
+            || Abort::of(source, vector).is_some()
+            || reported(source, STALLED).is_some()
+            || Ledger::of(source).entry(vector).is_some_and(|entry| entry.failing.is_some())
+    };
+    let is_by_hand = crate::promotion::Overrule::of(promotion).is_some();
+    undoes_hotfix
+        || source.is_some_and(|source| {
+            !is_by_hand && (has_withdrawn(source, vector) || (awaits_source(promotion) && has_failed(source)))
+        })
+}
+
+/// Returns what a promotion with these gates waits for.
+pub(super) fn state(promotion: &PromotionOverview, gates: &[GateState]) -> State {
+    let lacks_votes = gates.iter().any(|gate| gate.votes.is_some() && !gate.passes());
+    let has = |reason| promotion.waits.iter().any(|wait| wait.reason == reason);
+    if has("Approval") || lacks_votes {
+        State::WaitsForApproval
+    } else if has("SourceNotActive") {
+        State::WaitsForSource
+    } else if has("Policy") {
+        State::WaitsForGates
+    } else if promotion.waits.is_empty() {
+        State::Deploying
+    } else {
+        State::Held
+    }
+}

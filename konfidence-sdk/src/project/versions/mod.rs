@@ -1,0 +1,128 @@
+//! Which versions each stage has, what waits, and what that would change (V40 to V44).
+//!
+//! [`Project::versions`] returns the table that `konfidence status` and the console show for a project that is released through git.
+//! [`Project::candidates`] returns what waits for one app and stage. Approve one by its [`Review::promotion`].
+//! [`Versions`] compares vectors of any form.
+
+mod cells;
+mod decisions;
+mod listing;
+mod notes;
+mod table;
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
+pub use konfidence_sdk_core::internal::marks::ledger::Commit;
+pub use konfidence_sdk_core::internal::versions::{Change, Versions};
+use konfidence_types::{Stage, VectorPromotion};
+use kube::ResourceExt;
+
+pub use self::cells::{Cell, Next, State};
+pub use self::notes::Note;
+pub use self::table::{Row, VersionTable};
+use super::entry::Entry;
+use super::{Project, ProjectError, ReleaseStore};
+use crate::git::project::internal::{Placed, review};
+pub use crate::git::project::internal::{Review, Run};
+use crate::promotion::Phase;
+use crate::store::{Key, Query, StoreError};
+
+/// What the command and the console need besides. It is not promised to other programs.
+pub mod internal {
+    pub use konfidence_sdk_core::internal::versions::{abbreviated, tag};
+
+    pub use super::decisions::is_futile;
+    pub use super::listing::Listing;
+    pub use super::notes::summary;
+    pub use super::table::table;
+    pub use crate::git::project::internal::{Placed, review};
+
+    /// Returns whether a Stage shows that it is released through git.
+    pub fn is_through_git(stage: &konfidence_types::Stage) -> bool {
+        use konfidence_sdk_core::internal::marks::{Marked, apps, ledger};
+        stage.has(&ledger::LEDGER) || stage.has(&apps::IN_GIT)
+    }
+}
+
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
+    /// Returns the table of the apps and their versions. `None`: the project is not released through git.
+    ///
+    /// It lists each kind once in each namespace, however many apps there are.
+    ///
+    /// # Errors
+    /// [`ProjectError::Store`] if a read fails. Stages that the user may not read are left out.
+    pub async fn versions(&self) -> Result<Option<VersionTable>, ProjectError> {
+        let mut entry = self.entry(false);
+        entry.store = Arc::new(listing::Listing::over(self.store.clone()));
+        Ok(Box::pin(entry.versions()).await?)
+    }
+
+    /// Returns the promotions that wait to bring `app` to the Landscape `stage`, newest first. Those that have failed in their source come last.
+    ///
+    /// In a project with `components`, those are the ones that change the component `app`.
+    ///
+    /// # Errors
+    /// [`ProjectError::UnknownLandscape`] if there is no such stage, and [`ProjectError::Store`] if a read fails.
+    pub async fn candidates(&self, app: &str, stage: &str) -> Result<Vec<Review>, ProjectError> {
+        Box::pin(self.entry(false).candidates(app, stage)).await
+    }
+}
+
+impl Entry<'_> {
+    async fn versions(self) -> Result<Option<VersionTable>, StoreError> {
+        let stages = self.policies().stages(self.project).await?;
+        let stages: Vec<_> = stages.into_iter().map(|(name, stage)| Placed::new(&name.landscape, stage)).collect();
+        let has_apps = stages.iter().any(|placed| placed.app().is_some());
+        if stages.is_empty() || !(has_apps || stages.iter().all(|placed| internal::is_through_git(&placed.stage))) {
+            return Ok(None);
+        }
+        let overview = self.promotions().overview(self.project).await?;
+        let gates = unless_forbidden(self.policies().overview(self.project).await)?;
+        let promotions = unless_forbidden(self.store.list(&Query::<VectorPromotion>::within(self.project)).await)?;
+        Ok(Some(table::table(&overview, &stages, &promotions.items, &gates, self.promotions().clock().now())))
+    }
+
+    async fn candidates(self, app: &str, landscape: &str) -> Result<Vec<Review>, ProjectError> {
+        let namespaces = self.promotions().stage_namespaces(self.project).await?.by_landscape;
+        if !namespaces.contains_key(landscape) {
+            return Err(ProjectError::UnknownLandscape { landscape: Key::new(self.project, landscape) });
+        }
+        let mut stages = Vec::new();
+        for (name, namespace) in &namespaces {
+            let found = self.stage_of(app, name, namespace).await;
+            stages.extend(if name == landscape { found? } else { unless_forbidden(found)? });
+        }
+        let (target, others): (Vec<_>, Vec<_>) = stages.iter().partition(|placed| placed.landscape == landscape);
+        let Some(target) = target.first() else { return Ok(Vec::new()) };
+        let name = target.stage.name_any();
+        let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
+        let mut waiting = self.store.list(&query).await?.items;
+        waiting.retain(|promotion| !Phase::of_promotion(promotion).is_terminal());
+        waiting.sort_by_cached_key(|promotion| {
+            let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
+            (
+                decisions::is_futile(promotion, source.map(|source| &*source.stage), &target.stage),
+                std::cmp::Reverse(promotion.spec.sequence),
+            )
+        });
+        let now = self.promotions().clock().now();
+        let reviews = waiting.iter().map(|promotion| review(promotion, target, &others, None, now));
+        Ok(reviews
+            .filter(|review| name == app || review.changes.iter().flatten().any(|change| change.component == app))
+            .collect())
+    }
+
+    /// Returns the Stage of an app, or else the only Stage of a Landscape without apps.
+    async fn stage_of(&self, app: &str, landscape: &str, namespace: &str) -> Result<Option<Placed>, StoreError> {
+        if let Some(own) = self.store.get(&Key::<Stage>::new(namespace, app)).await? {
+            return Ok(Some(Placed::new(landscape, own)));
+        }
+        let mut all = self.store.list(&Query::<Stage>::within(namespace)).await?.items;
+        Ok(all.pop().map(|stage| Placed::new(landscape, stage)).filter(|only| all.is_empty() && only.app().is_none()))
+    }
+}
+
+fn unless_forbidden<T: Default>(read: Result<T, StoreError>) -> Result<T, StoreError> {
+    if matches!(read, Err(StoreError::Forbidden { .. })) { Ok(T::default()) } else { read }
+}

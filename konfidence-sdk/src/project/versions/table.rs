@@ -1,0 +1,200 @@
+//! The table of a project's apps and stages (V40).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::apps::ADOPTED;
+use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_types::VectorPromotion;
+use kube::ResourceExt;
+use serde::Serialize;
+
+use super::cells::{self, Cell, Next, State};
+use super::notes::{self, Note};
+use super::{Placed, Review, decisions, review};
+use crate::kernel::Remedy;
+use crate::policy::StageGates;
+use crate::promotion::{FlowOverview, Overview, WaitOverview};
+
+/// What is where in a project that is released through git, and what waits. Its texts are not escaped.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct VersionTable {
+    /// The Landscapes, each after its source.
+    pub stages: Vec<String>,
+    /// One row for each component, by name.
+    pub rows: Vec<Row>,
+    /// Why things have failed or wait, the most urgent first.
+    pub notes: Vec<Note>,
+    /// The newest candidate of each flow that waits for approval.
+    pub decisions: Vec<Review>,
+}
+
+/// One component in all stages.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Row {
+    /// The app or the component, or `APP/COMPONENT` if an app has several.
+    pub name: String,
+    /// One for each of [`VersionTable::stages`]. `None`: that stage does not have it.
+    pub cells: Vec<Option<Cell>>,
+}
+
+impl Row {
+    /// Returns its most urgent state.
+    pub fn state(&self) -> State {
+        self.cells.iter().flatten().map(Cell::urgency).max().unwrap_or(State::Running)
+    }
+
+    /// Returns whether all its stages run the same version, and nothing is on its way.
+    pub fn is_settled(&self) -> bool {
+        let cells = || self.cells.iter().flatten();
+        self.state() == State::Running
+            && cells().zip(cells().skip(1)).all(|(one, next)| is_same_version(&one.version, &next.version))
+    }
+}
+
+/// A table while its Stages are added. The keys of a Stage are its Landscape and its name.
+struct Builder<'a> {
+    project: &'a str,
+    flows: BTreeMap<(&'a str, &'a str), &'a [FlowOverview]>,
+    gates: BTreeMap<(&'a str, &'a str), &'a StageGates>,
+    promotions: BTreeMap<String, &'a VectorPromotion>,
+    now: Timestamp,
+    table: VersionTable,
+}
+
+/// Returns the table of `stages`, which are those that the user may read.
+pub fn table(
+    overview: &Overview,
+    stages: &[Placed],
+    promotions: &[Arc<VectorPromotion>],
+    gates: &[StageGates],
+    now: Timestamp,
+) -> VersionTable {
+    let listed = overview.chains.iter().flat_map(|chain| &chain.stages);
+    let mut builder = Builder {
+        project: &overview.project,
+        flows: listed.map(|stage| ((&*stage.landscape, &*stage.name), &*stage.flows)).collect(),
+        gates: gates.iter().map(|gates| ((&*gates.stage.landscape, &*gates.stage.name), gates)).collect(),
+        promotions: promotions.iter().map(|promotion| (promotion.name_any(), &**promotion)).collect(),
+        now,
+        table: VersionTable { stages: in_order(overview, stages), ..VersionTable::default() },
+    };
+    let mut apps = BTreeMap::<_, Vec<_>>::new();
+    for placed in stages {
+        apps.entry(placed.app()).or_default().push(placed);
+    }
+    for (app, stages) in apps {
+        builder.add_app(app, &stages);
+    }
+    let mut table = builder.table;
+    let problems = overview.chains.iter().filter_map(|chain| chain.template.as_ref()?.problem.clone());
+    table.notes.extend(problems.map(|problem| {
+        let text = format!("no vector is assembled: {problem}");
+        Note { apps: Vec::new(), stage: String::new(), state: State::Held, text }
+    }));
+    notes::merge(&mut table.notes);
+    table
+}
+
+/// Orders the Landscapes by the longest way that leads to each, because an app may lack some.
+fn in_order(overview: &Overview, stages: &[Placed]) -> Vec<String> {
+    let mut depths: BTreeMap<_, _> = stages.iter().map(|placed| (&placed.landscape, 0)).collect();
+    for _ in 0..depths.len() {
+        for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
+            let sources = stage.flows.iter().filter_map(|flow| depths.get(flow.source.landscape.as_ref()?));
+            let depth = sources.map(|depth| depth + 1).max().unwrap_or(0);
+            depths.entry(&stage.landscape).and_modify(|known| *known = depth.max(*known));
+        }
+    }
+    let mut names: Vec<_> = depths.keys().map(|name| (*name).clone()).collect();
+    names.sort_by_key(|name| depths[name]);
+    names
+}
+
+impl Builder<'_> {
+    fn add_app(&mut self, app: Option<&str>, stages: &[&Placed]) {
+        let width = self.table.stages.len();
+        let mut rows = BTreeMap::new();
+        for placed in stages {
+            let others: Vec<_> = stages.iter().copied().filter(|other| other.landscape != placed.landscape).collect();
+            let column = self.table.stages.iter().position(|name| *name == placed.landscape).unwrap_or_default();
+            for (component, cell) in self.add_stage(placed, &others) {
+                rows.entry(component).or_insert_with(|| vec![None; width])[column] = Some(cell);
+            }
+        }
+        let is_alone = rows.len() == 1;
+        self.table.rows.extend(rows.into_iter().map(|(component, cells)| {
+            let name = match app {
+                Some(app) if is_alone || app == component => app.into(),
+                Some(app) => format!("{app}/{component}"),
+                None => component,
+            };
+            Row { name, cells }
+        }));
+    }
+
+    /// Says why a flow offers nothing, unless the cell of its source shows that.
+    fn of_flow(&self, wait: &WaitOverview) -> Option<String> {
+        let rejection = || {
+            let Some(Remedy::RetryPromotion { promotion, .. }) = &wait.remedy else { return None };
+            let stored = self.promotions.get(promotion)?;
+            let rejection = stored.status.as_ref()?.rejection.as_ref()?;
+            Some(format!(
+                "{} was rejected by {} ({})",
+                stored.spec.vector,
+                rejection.rejected_by,
+                rejection.reason.replace('`', "'")
+            ))
+        };
+        (wait.reason != "NotCommitted")
+            .then(|| notes::with_remedy(rejection().as_ref().unwrap_or(&wait.text), wait.remedy.as_ref()))
+    }
+
+    /// Adds the notes and the decisions of a Stage, and returns its cells.
+    fn add_stage(&mut self, placed: &Placed, others: &[&Placed]) -> BTreeMap<String, Cell> {
+        let name = placed.stage.name_any();
+        let key = (&*placed.landscape, &*name);
+        let gates = self.gates.get(&key).copied();
+        let mut cells = cells::of(placed);
+        let (state, apps) = notes::affected(placed);
+        let mut texts = notes::of_conditions(placed, state);
+        texts.extend(gates.into_iter().flat_map(notes::of_policies));
+        for flow in self.flows.get(&key).copied().unwrap_or_default() {
+            texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));
+            let source = others.iter().find(|other| flow.source.landscape.as_ref() == Some(&other.landscape));
+            let source = source.map(|source| &*source.stage);
+            let mut candidates =
+                flow.promotions.iter().filter_map(|shown| Some((shown, *self.promotions.get(&shown.name)?)));
+            let newest = candidates
+                .find(|(_, stored)| !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &placed.stage));
+            let Some((shown, stored)) = newest else { continue };
+
+            let review = review(stored, placed, others, None, self.now);
+            let own_gates = gates.map(|gates| gates.of_promotion(&shown.name)).unwrap_or_default();
+            let state = decisions::state(shown, own_gates);
+            add_candidate(&mut cells, &review, state);
+            // The cell says these, and each gate has a note of its own.
+            let waits =
+                shown.waits.iter().filter(|wait| !["Approval", "Policy", "SourceNotActive"].contains(&wait.reason));
+            let waits = waits.map(|wait| notes::with_remedy(&wait.text, wait.remedy.as_ref()));
+            let closed = own_gates.iter().filter(|gate| !gate.passes()).map(|gate| notes::of_fact(&gate.fact()));
+            let app = std::slice::from_ref(&review.app);
+            self.table.notes.extend(waits.chain(closed).map(|text| Note::new(self.project, placed, app, state, &text)));
+            self.table.decisions.extend((state == State::WaitsForApproval).then_some(review));
+        }
+        self.table.notes.extend(texts.iter().map(|text| Note::new(self.project, placed, &apps, state, text)));
+        cells
+    }
+}
+
+fn add_candidate(cells: &mut BTreeMap<String, Cell>, review: &Review, state: State) {
+    for change in review.changes.iter().flatten() {
+        if let Some((cell, version)) = cells.get_mut(&change.component).zip(change.to.clone()) {
+            cell.next.push(Next { version, state, promotion: Some(review.promotion.clone()), link: None });
+        }
+    }
+}
