@@ -9,6 +9,9 @@ env:
   RUSTUP_TOOLCHAIN: 1.95.0
 
 jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
   linux:
     runs-on: ubuntu-24.04
     # The system of the Dockerfile. The C headers of newer ones name functions that musl lacks.
@@ -59,7 +62,7 @@ jobs:
           path: target/release-files
 
   publish:
-    needs: [linux, macos]
+    needs: [test, linux, macos]
     # It comes with skopeo, Helm and gh.
     runs-on: ubuntu-24.04
     permissions:

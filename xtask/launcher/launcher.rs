@@ -24,15 +24,6 @@ fn main() -> io::Result<ExitCode> {
             program.env_remove(&name);
         }
     }
-    // A run of all tests gains little from incremental builds, whose caches would double the size of `target`.
-    // The demo is built in the same way, or the tests would compile the workspace again.
-    let is_whole = arguments.split_first().is_some_and(|(task, flags)| {
-        task == "test" && flags.iter().all(|flag| flag == "--pods" || flag == "--cluster" || flag == "--full")
-    });
-    if (is_whole || is_demo) && env::var_os("CARGO_INCREMENTAL").is_none() {
-        cargo.env("CARGO_INCREMENTAL", "0");
-        program.env("CARGO_INCREMENTAL", "0");
-    }
     if !cargo.status()?.success() {
         return Ok(ExitCode::FAILURE);
     }

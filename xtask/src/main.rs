@@ -23,13 +23,14 @@
 //! | `cargo xtask bench chain [--pushes N]` | measures unused domains, and the time from a push to a response |
 //! | `cargo xtask bench cluster [--agents N]` | measures flips through an agent, and what agents cost their hub |
 //! | `cargo xtask bench git` | measures the time from an approval to its commit on Gitea, beside a script |
+//! | `cargo xtask bench apps`, `versions`, `overlays` | measure how the controllers, `status` and `impact --base` grow with a repository |
 //! | `cargo xtask bench pipeline [--products N]` | measures renders, the end of a soak, and the cost of Orders at rest |
 //! | `cargo xtask bench console [--flows N]` | measures the time and the size of the console's pages |
 //! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |
 //! | `cargo xtask bench policy`, `rollout`, `history` | measure gates, rollouts, and histories with notifications |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
 //! | `cargo xtask compat` | checks that nothing breaks a program written against the last release |
-//! | `cargo xtask release NAME` | records the work tree as a release in `tests/released/` |
+//! | `cargo xtask release VERSION` | sets the version, and records the work tree as a release in `tests/released/` |
 //! | `cargo xtask release --repository R --registry R` | builds the files of a release into `target/release-files`; `--publish` pushes its image and chart |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
 //! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
@@ -56,6 +57,7 @@ mod rbac;
 mod release;
 mod statements;
 mod test;
+mod version;
 mod workspace;
 
 use std::ffi::OsString;
@@ -251,6 +253,11 @@ fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
         let gitea = real_apiserver::tools::gitea().map_err(|error| TaskError::new(error.to_string()))?;
         let programs = [program::target_directory()?.join("release/konfidence"), gitea];
         return program::succeed(program::command(root.join("tests/bench/git.sh"), root).args(programs));
+    }
+    if let Some(name) = arguments.first().filter(|name| ["versions", "overlays"].iter().any(|script| name == script)) {
+        program::succeed(&mut program::cargo(root, &["build", "--release", "--package=konfidence-cli"]))?;
+        let mut script = program::command(root.join("tests/bench").join(name).with_extension("sh"), root);
+        return program::succeed(script.arg(program::target_directory()?.join("release/konfidence")));
     }
     if arguments.first().is_some_and(|name| name == "apps") {
         let build = ["build", "--release", "--package=konfidence-cli", "--package=konfidence-controllers"];

@@ -7,16 +7,16 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::program::{self, succeed};
+use crate::version::{self, VERSION};
 use crate::workspace::{self, Package, is_part};
 use crate::{TaskError, TaskResult, files, pattern};
 
 /// The examples that the demo has. Each has a copy below `konfidence-cli/src/demo`.
 const EXAMPLES: [&str; 2] = ["impact", "three-stages"];
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
 /// Writes the copies, or with `check` fails if they are stale. Then checks what each package would hold.
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
+    version::check(root)?;
     let published = workspace::published(root)?;
     let mut copies: Vec<_> = published.iter().map(|it| (root.join("LICENSE"), it.folder().join("LICENSE"))).collect();
     for name in EXAMPLES {

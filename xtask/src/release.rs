@@ -7,13 +7,13 @@ use std::path::Path;
 
 use clap::Parser;
 
-use crate::{TaskResult, compat, program};
+use crate::{TaskResult, compat, manifests, program, version};
 
 /// The arguments that record a release in tests/released.
 #[derive(Parser)]
 #[command(no_binary_name = true)]
 struct Record {
-    name: String,
+    version: String,
     /// Use the programs and the documentation that are built already
     #[arg(long)]
     no_build: bool,
@@ -21,7 +21,13 @@ struct Record {
 
 pub(crate) fn run(root: &Path, arguments: &[OsString]) -> TaskResult {
     if let Ok(record) = Record::try_parse_from(arguments) {
-        return compat::release(root, &record.name, !record.no_build);
+        if record.version == version::VERSION {
+            return compat::release(root, &record.version, !record.no_build);
+        }
+        version::set(root, &record.version)?;
+        manifests::run(root, false)?;
+        // This program has the old version too, and is built again.
+        return program::succeed(&mut program::cargo(root, &["xtask", "release", &record.version]));
     }
     program::succeed(program::build(root).arg("--bin=oci-image"))?;
     program::succeed(program::command(program::built("oci-image")?, root).arg("release").args(arguments))

@@ -34,8 +34,8 @@ const RELEASED_IMAGE: Option<&str> = option_env!("KONFIDENCE_RELEASE_IMAGE");
 /// The same with git.
 const RELEASED_GIT_IMAGE: Option<&str> = option_env!("KONFIDENCE_RELEASE_GIT_IMAGE");
 const NO_IMAGE: &str = "this command was built from source, so it knows no image of the controllers: in the checkout, run `cargo \
-    xtask image` and `skopeo copy --all oci:target/image/oci:0.1.0 docker://REGISTRY/konfidence:0.1.0`, and then add `--image \
-    REGISTRY/konfidence:0.1.0` here; nothing was changed";
+    xtask image` and `skopeo copy --all oci:target/image/oci docker://REGISTRY/konfidence:TAG`, and then add `--image \
+    REGISTRY/konfidence:TAG` here; nothing was changed";
 
 /// Install or upgrade Konfidence in a cluster, as an ordinary Helm release with the domains for applications
 ///

@@ -31,8 +31,8 @@ fn one_dashboard_shows_every_domain_and_the_api() {
     let dashboard: Value = serde_json::from_str(text(&map["data"]["konfidence-system.konfidence.json"])).unwrap();
     let panels = dashboard["panels"].as_array().unwrap();
 
-    // Landscapes and applications have no metrics of their own, and appear in the panels of the process and of delivery.
-    for domain in of_hub().filter(|it| !["application", "landscape"].contains(&it.name)) {
+    // Landscapes, applications and git have no metrics of their own, and appear in the panels of the process and of delivery.
+    for domain in of_hub().filter(|it| !["application", "git", "landscape"].contains(&it.name)) {
         let table = fs::read_to_string(format!("{ROOT}/deploy/chart/domains/{}/monitoring.yaml", domain.name)).unwrap();
         let title = serde_saphyr::from_str::<Value>(&table).unwrap()["panels"][0]["title"].take();
         assert!(panels.iter().any(|panel| panel["title"] == title), "{}", domain.name);

@@ -200,8 +200,9 @@ fn the_dockerfile_has_the_same_configuration() {
             _ => expected.extend([format!("{} {}", field.to_uppercase(), value.to_string().trim_matches('"'))]),
         }
     }
-    let (build, image) = include_str!("../../../Dockerfile").split_once("FROM scratch\n").unwrap();
-    let actual = image.lines().filter(|line| !line.starts_with("COPY")).map(str::to_owned);
+    let (build, image) = include_str!("../../../Dockerfile").split_once("FROM scratch AS plain\n").unwrap();
+    let actual =
+        image.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with("COPY")).map(str::to_owned);
     assert_eq!(actual.collect::<BTreeSet<_>>(), expected);
     assert!(build.contains(concat!("FROM rust:", env!("CARGO_PKG_RUST_VERSION"))));
 }

@@ -11,7 +11,7 @@ use super::{captures, regex};
 use crate::generated::Files;
 
 /// The heading of the part in the table of contents.
-const HEADING: &str = "# For a team";
+const HEADING: &str = "# Other ways: check or deploy";
 /// Maximum number of words in the pages of the part, counted as `wc -w` does.
 const WORD_LIMIT: usize = 22_000;
 
@@ -46,7 +46,7 @@ pub(super) fn faults(files: &Files) -> Vec<String> {
     let mut faults = Vec::new();
     for (page, text) in &pages {
         for term in foreign_terms(text) {
-            faults.push(format!("{page}: a team does not know the term `{term}`; move that fact to the admin's part"));
+            faults.push(format!("{page}: a team does not know the term `{term}`; move that fact to a later part"));
         }
     }
     let words: usize = pages.iter().map(|(_, text)| text.split_whitespace().count()).sum();
@@ -94,8 +94,9 @@ mod tests {
 
     /// Returns the faults of a book in which the team's second page has `text`, and its first page one word.
     fn faults_with(text: &str) -> Vec<String> {
+        let summary = format!("[Start](c.md)\n{HEADING}\n\n- [A](a.md)\n  - [B](b.md)\n\n# Operation\n- [C](c.md)");
         let files = [
-            (SUMMARY, "[Start](c.md)\n# For a team\n\n- [A](a.md)\n  - [B](b.md)\n\n# For an admin\n- [C](c.md)"),
+            (SUMMARY, &*summary),
             ("docs/a.md", "Push."),
             ("docs/b.md", text),
             ("docs/c.md", "A pipeline has Orders."),

@@ -88,8 +88,8 @@ pub(crate) fn check_programs(root: &Path) -> TaskResult {
 pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
     let released = root.join(RELEASED);
     let data = released.join("data").join(name);
-    if data.exists() || name.is_empty() || !name.chars().all(|it| it.is_ascii_alphanumeric() || ".-".contains(it)) {
-        return Err(TaskError::new(format!("{name:?} is recorded already or is no version; name a new one")));
+    if data.exists() {
+        return Err(TaskError::new(format!("{name} is recorded already; name the next version")));
     }
     run(root, build)?;
     let libraries = rust::Libraries::read(root)?.ok_or_else(|| TaskError::new("a release needs Rust 1.95"))?;

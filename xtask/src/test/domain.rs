@@ -68,7 +68,11 @@ impl Domain {
                 WHOLE => ("--package=konfidence-sdk".to_owned(), "--test=sdk"),
                 part => (format!("--package=konfidence-sdk-{part}"), "--lib"),
             };
-            succeed(cargo(root, &["test", profile, &package, "--all-features", target, "--"]).args(*names))
+            succeed(
+                cargo(root, &["test", profile, &package, "--all-features", target, "--"])
+                    .args(*names)
+                    .env("CARGO_INCREMENTAL", "1"),
+            )
         })
     }
 }

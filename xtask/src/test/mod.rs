@@ -134,8 +134,12 @@ fn check_files(root: &Path, report: &Report) -> TaskResult {
         let scripts = "shellcheck install.sh tests/bench/*.sh tests/node/files/bin/* tests/node/*/*.sh";
         report.command("shellcheck", program::command("sh", root).args(["-c", scripts]));
     }
-    if program::has("actionlint", "the lints of the workflow")? {
-        report.command("actionlint", program::command("actionlint", root).arg(".github/workflows/release.yml"));
+    if program::has("actionlint", "the lints of the workflows")? {
+        report.command(
+            "actionlint",
+            program::command("actionlint", root)
+                .args(["release", "test"].map(|name| format!(".github/workflows/{name}.yml"))),
+        );
     }
     report.verdict()
 }

@@ -42,7 +42,9 @@ fn a_release_ends_the_same_way_if_the_controllers_are_killed_after_any_write() {
                 applied,
                 "killed after {writes} writes"
             );
-            assert_eq!((landscape.active(), landscape.world.all::<OciRepository>().len()), (active, 1));
+            // The previous release keeps its source (D281).
+            let sources = if active == 2 { 2 } else { 1 };
+            assert_eq!((landscape.active(), landscape.world.all::<OciRepository>().len()), (active, sources));
             // The version that returns gets the same status, and so fails its check too.
             let serving = if status == 200 { "True/InPlace" } else { "False/ReturnFailed" };
             assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), serving);

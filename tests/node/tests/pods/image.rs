@@ -22,7 +22,7 @@ fn the_last_release_is_upgraded_and_runs_argo_cd() {
     let (programs, kubeconfig) = (argocd::build().unwrap(), node.join("admin.kubeconfig"));
     let _argocd = ArgoCd::start_for_all_namespaces(&programs, &kubeconfig, &node.join("log")).unwrap();
     run(r#"node-image push $KONFIDENCE_IMAGE:released /konfidence-controllers "$KONFIDENCE_RELEASED_CONTROLLERS"
-        oras cp --from-oci-layout target/image/oci:0.1.0 $KONFIDENCE_IMAGE:0.1.0
+        oras cp --from-oci-layout target/image/oci:$(sed -n 's/^version: //p' deploy/chart/Chart.yaml) $KONFIDENCE_IMAGE:built
         kubectl -n argocd create secret generic registry --from-literal type=oci --from-literal url=oci://$REGISTRY \
             --from-literal username=$REGISTRY_USER --from-literal password=$REGISTRY_PASSWORD
         kubectl -n argocd label secret registry argocd.argoproj.io/secret-type=repo-creds"#);
@@ -65,7 +65,7 @@ fn upgrade_under_traffic() -> Project {
     let (pin, before) = (it.kubectl(&format!("get ocirepository {first} -o jsonpath={{.spec.ref}}")), run(&pods));
     assert!(!run(&pin).contains("digest"), "the released controllers run");
 
-    run(&format!("{UPGRADE} --set-string image.tag=0.1.0"));
+    run(&format!("{UPGRADE} --set-string image.tag=built"));
     until(&pin, "sha256:");
     run(&it.kubectl("wait kustomizations --all --for condition=Ready --timeout 1m"));
     assert_eq!(run(&pods), before, "the running vector keeps its pods");

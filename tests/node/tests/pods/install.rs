@@ -71,7 +71,9 @@ fn the_readme_reaches_prod_and_a_mistake_changes_nothing() {
     assert_eq!(commands.lines().count(), 5);
     let printed = user(&format!(
         "{APPLICATION}{}",
-        commands.replace("registry.example.com", "$REGISTRY").replace(":0.1.0", ":$KONFIDENCE_TAG")
+        commands
+            .replace("registry.example.com", "$REGISTRY")
+            .replace(concat!(":", env!("CARGO_PKG_VERSION")), ":$KONFIDENCE_TAG")
     ));
     eprintln!("{printed}");
     assert!(!printed.contains(&env::var("REGISTRY_PASSWORD").unwrap()), "{printed}");

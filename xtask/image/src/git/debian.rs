@@ -1,4 +1,4 @@
-//! Debian packages that are pinned in `git.lock`, and downloaded from the sources that this machine's apt has.
+//! Debian packages that are pinned in `git.lock`, and downloaded from the sources of this machine's apt or from Debian's archive.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,6 +16,9 @@ use crate::layout::sha256;
 pub(crate) const LOCK: &str = include_str!("../../git.lock");
 const LOCK_PATH: &str = "xtask/image/git.lock";
 const HEADER: &str = "# Written by `cargo xtask image --renew-git`: architecture, package, version, SHA-256, source.\n";
+
+/// It keeps the versions that the mirrors have dropped.
+const SNAPSHOTS: &str = "https://snapshot.debian.org";
 
 /// The programs, their libraries, and `base-files` for the licence texts to which the others refer.
 const PACKAGES: &str = "base-files git libbrotli1 libc6 libcom-err2 libcurl3-gnutls libffi8 libgmp10 libgnutls30 \
@@ -63,6 +66,29 @@ impl Package {
         format!("{}_{}_{}.deb", self.name, self.version.replace(':', "%3a"), self.architecture)
     }
 
+    /// Downloads it into `directory` from a snapshot archive, which names files by their SHA-1.
+    fn download_snapshot(&self, archive: &str, directory: &Path) -> Result {
+        let curl = |path: String| {
+            let mut curl = Command::new("curl");
+            curl.args(["--fail", "--silent", "--show-error", "--location", "--retry", "5", "--max-time", "300"]);
+            curl.arg(format!("{archive}/{path}"));
+            curl
+        };
+        let Self { architecture, name, version, .. } = self;
+        let listing: Value = serde_json::from_str(&output(&mut curl(format!("mr/binary/{name}/{version}/binfiles")))?)?;
+        let files = listing["result"].as_array().into_iter().flatten();
+        for id in files
+            .filter(|file| file["architecture"] == architecture.to_string())
+            .filter_map(|file| file["hash"].as_str())
+        {
+            output(curl(format!("file/{id}")).arg("--output").arg(directory.join(self.file_name())))?;
+            if self.is_intact_in(directory) {
+                return Ok(());
+            }
+        }
+        Err("it has no file with the pinned SHA-256".into())
+    }
+
     fn is_intact_in(&self, directory: &Path) -> bool {
         fs::read(directory.join(self.file_name())).is_ok_and(|content| sha256(&content) == self.hash)
     }
@@ -106,12 +132,15 @@ fn cache() -> Result<PathBuf> {
 
 fn download(packages: &[&Package], architecture: Architecture, cache: &Path) -> Result {
     let apt = Apt::update(architecture)?;
-    let pins = packages.iter().map(|package| format!("{}={}", package.name, package.version));
-    output(apt.command("apt-get").arg("download").args(pins))?;
     for package in packages {
         let name = package.file_name();
+        let from_mirror =
+            output(apt.command("apt-get").arg("download").arg(format!("{}={}", package.name, package.version)));
         if !package.is_intact_in(apt.directory.path()) {
-            return Err(format!("{name} does not have its pinned SHA-256").into());
+            let why = from_mirror.map_or_else(|error| error.to_string(), |_| "apt's file has another SHA-256".into());
+            package
+                .download_snapshot(SNAPSHOTS, apt.directory.path())
+                .map_err(|error| format!("{name}: {why}\n{SNAPSHOTS}: {error}"))?;
         }
         fs::rename(apt.directory.path().join(&name), cache.join(&name))?;
     }
@@ -125,8 +154,8 @@ pub(super) fn unpack(packages: &[Package], architecture: Architecture) -> Result
     if !missing.is_empty() {
         download(&missing, architecture, &cache).map_err(|error| {
             format!(
-                "cannot get the packages of {LOCK_PATH}, which needs apt with the sources of Debian 12; \
-                 if Debian has replaced a version, run `cargo xtask image --renew-git`: {error}"
+                "cannot get the packages of {LOCK_PATH}, which needs curl, and apt with the sources of Debian 12; \
+                 `cargo xtask image --renew-git` pins the present versions: {error}"
             )
         })?;
     }
@@ -161,4 +190,33 @@ fn pin(name: &str, record: &str) -> Option<String> {
     let source = field("Source: ").unwrap_or(name);
     let (source, source_version) = source.trim_end_matches(')').split_once(" (").unwrap_or((source, version));
     Some(format!("{version} {} {source}={source_version}", field("SHA256: ")?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dropped_pin_comes_from_the_archive_only_with_its_hash() {
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = scratch.path();
+        let listing =
+            json!({"result": [{"architecture": "arm64", "hash": "a1"}, {"architecture": "amd64", "hash": "b2"}]});
+        for (path, text) in [("mr/binary/git/1:2+u3/binfiles", &*listing.to_string()), ("file/b2", "rye")] {
+            fs::create_dir_all(folder.join(path).parent().unwrap()).unwrap();
+            fs::write(folder.join(path), text).unwrap();
+        }
+        let download = |pinned: &[u8]| {
+            let git = Package {
+                architecture: Architecture::Amd64,
+                name: "git",
+                version: "1:2+u3",
+                hash: sha256(pinned).leak(),
+                source: "",
+            };
+            git.download_snapshot(&format!("file://{}", folder.display()), folder).map_err(|error| error.to_string())
+        };
+        assert_eq!(download(b"rye"), Ok(()));
+        assert_eq!(download(b"spelt"), Err("it has no file with the pinned SHA-256".into()));
+    }
 }

@@ -8,7 +8,7 @@ use crate::layout::{self, Revision};
 use crate::verify::Container;
 
 #[test]
-#[ignore = "needs root, and pinned packages that Debian's mirrors drop in time"]
+#[ignore = "needs root, and downloads the pinned packages"]
 fn git_fetches_signs_and_pushes_in_an_empty_root() {
     let architecture = Architecture::native().unwrap();
     let scratch = tempfile::tempdir().unwrap();
