@@ -16,16 +16,25 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Other commands", &["schema", "completion", "version"]),
 ];
 
-const FIRST_RELEASE: &str = "\
-What your present deployment would do, with nothing installed:
+const WAYS: &str = "\
+Promote through git, with your own Argo CD or Flux; in a checkout, without a cluster:
+    konfidence init 'apps/{app}/{stage}/values.yaml' --stages dev,prod
+    konfidence try
+
+Check a deployment, with nothing installed:
+    konfidence impact --base origin/main
     konfidence impact -- helm upgrade --install shop ./chart
 
-From nothing to a first release:
+Let Konfidence deploy:
     konfidence install --registry registry.example.com
     konfidence init ./deploy --registry registry.example.com/shop
     konfidence setup
     konfidence push --wait
-    konfidence approve to-prod-1 --wait";
+    konfidence approve to-prod-1 --wait
+
+Run pipelines or fleet upgrades:
+    konfidence pipeline --help
+    konfidence upgrade --help";
 
 /// Returns `root` with a help that lists its commands in those groups.
 pub(crate) fn grouped(root: Command) -> Command {
@@ -41,7 +50,7 @@ pub(crate) fn grouped(root: Command) -> Command {
         groups.push('\n');
     }
     let template = format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{FIRST_RELEASE}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{WAYS}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
     );
     root.help_template(template)
 }

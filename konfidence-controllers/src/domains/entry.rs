@@ -133,8 +133,13 @@ impl Args for Flags {
     fn augment_args(command: Command) -> Command {
         // Only the arguments are taken: a derived `Args` also sets the command's description, and adds a group with the
         // name of its struct, which all domains share.
-        let declarations = ALL.iter().map(|entry| entry.declare).chain([RegistryFlags::augment_args as _]);
-        declarations.fold(command, |command, declare| command.args(declare(Command::new("")).get_arguments()))
+        let declarations = ALL
+            .iter()
+            .map(|entry| (entry.name, entry.declare))
+            .chain([("registries", RegistryFlags::augment_args as _)]);
+        declarations.fold(command, |command, (name, declare)| {
+            command.args(declare(Command::new("")).get_arguments().map(|flag| flag.clone().help_heading(name)))
+        })
     }
 
     fn augment_args_for_update(command: Command) -> Command {
