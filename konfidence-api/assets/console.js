@@ -168,6 +168,8 @@ function freeze(dialog, why) {
 function present(dialog) {
   dialog.open = false;
   dialog.showModal();
+  // The focus in a comment would scroll the warnings out of sight.
+  dialog.querySelector(":scope > .stack")?.scrollTo(0, 0);
   dialog.addEventListener("close", () => dismiss(dialog));
 }
 

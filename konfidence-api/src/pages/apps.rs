@@ -166,5 +166,5 @@ fn reasons(notes: &[Note]) -> Markup {
     let items = html! { ol.items { @for note in notes.iter().take(MAX_NOTES) {
         (look(note.state).item(&html! { b { (note.subject()) } p { (sentence(&note.text)) } }))
     } } };
-    card("What fails or waits, and why", &aside, &items)
+    card("What fails or is held, and why", &aside, &items)
 }

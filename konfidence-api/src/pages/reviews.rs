@@ -8,7 +8,7 @@ use maud::{Markup, html};
 
 use super::dialog::{Dialog, note};
 use super::links::vector_page;
-use super::parts::{BLOCKED, DONE, FAILED, WAITING};
+use super::parts::{BLOCKED, DONE, FAILED, NOTE, WAITING};
 use super::text::plural;
 use crate::act::{Action, Can, Operation};
 use crate::digest::digest;
@@ -65,7 +65,7 @@ fn changes(review: &Review) -> Markup {
 fn runs(all: &[Run]) -> Markup {
     html! { ul.effects {
         @for run in all {
-            @let look = if run.has_failed { FAILED } else if run.has_run { DONE } else { WAITING };
+            @let look = if run.has_failed { FAILED } else if !run.has_run { WAITING } else if run.checks.is_empty() { NOTE } else { DONE };
             (look.item(&html! {
                 p { "In " b { (run.stage) } ", it " (run) "." }
                 @for commit in &run.commits {

@@ -60,11 +60,13 @@ struct Watcher<'a, D> {
 }
 
 impl<D: Domain> KindVisitor<D> for Watcher<'_, D> {
-    fn kind<K: Object>(&mut self, usage: KindUse<K, D>)
+    fn kind<K: Object>(&mut self, mut usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
     {
         if usage.scope.is_some() {
+            // The boards keep these parsed anyway, and a table of apps reads each of them several times.
+            usage.is_packed &= !["Stage", "VectorPromotion", "VectorPromotionConfig"].contains(&&*K::kind(&()));
             // Every kind is optional here: a missing definition fails only the reads of that kind.
             self.service.store.start_cache(self.domain, &usage.optional());
             follow::<K>(self.service, self.area);

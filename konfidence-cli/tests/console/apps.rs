@@ -50,6 +50,7 @@ async fn an_approver_reads_the_table_and_approves_several() {
     browser
         .sees("dialog", &["PostgreSQL from 16.4 to 17.2", "postgres/dev.yaml", "Source changes", "Not examined"])
         .await;
+    assert_eq!(browser.eval("document.querySelector('dialog > .stack').scrollTop").await, 0);
     look("review").await;
     browser.click("dialog", "", "Cancel").await;
     browser.click(".title", "", "Review 3").await;
