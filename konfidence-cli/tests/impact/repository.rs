@@ -101,3 +101,39 @@ fn f32_a_shallow_clone_is_told_the_fetch_that_it_needs() {
     let clone = "git branch -M main; git checkout -qb next; git rm -qr plain; git commit -qm a; git clone -q --depth 1 file://$PWD job";
     team.expect(&format!("{clone}; cd job; $({LINE} 2>&1 | cut -d '`' -f 2); {LINE}"), 3, &["claim-dropped"]);
 }
+
+#[test]
+fn f32_f33_selectors_moves_links_hooks_and_patches_are_read_as_they_are() {
+    const WEB: &str =
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: wbe}},
+        template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: 'web:1'}]}}}}";
+    const HOOK: &str =
+        "{apiVersion: batch/v1, kind: Job, metadata: {name: job, annotations: {argocd.argoproj.io/hook: PreSync}},
+        spec: {template: {spec: {restartPolicy: Never, containers: [{name: web, image: 'web:1'}]}}}}";
+    let Some(mut team) = Repository::new() else { return };
+    for (file, text) in [
+        ("dev/web.yaml", WEB),
+        ("prod/web.yaml", WEB),
+        ("prod/claim.yaml", CLAIM),
+        ("claim.txt", CLAIM),
+        ("hook/job.yaml", HOOK),
+    ] {
+        team.write(file, text);
+    }
+    team.expect("ln -s ../claim.txt hook/claim.yaml", 0, &[]);
+    with_pull_request(&team, "true");
+    team.prelude = "git reset -q --hard origin/main; git clean -qffd".into();
+    for (edit, code, part) in [
+        ("sed -i s/wbe/web/ dev/web.yaml", 0, "may fail[fixed-field]"),
+        ("mv prod/claim.yaml dev", 3, "claim-dropped"),
+        ("sed -i s/2Gi/1Gi/ claim.txt", 3, "claim-shrinks"),
+        ("sed -i s/web:1/web:2/ hook/job.yaml", 0, "runs as a hook"),
+        (
+            "echo '{resources: [claim.yaml], patches: [{path: web.yaml}]}' >prod/kustomization.yaml",
+            1,
+            "a patch is for Deployment web",
+        ),
+    ] {
+        team.expect(&format!("{edit}; {LINE}"), code, &[part]);
+    }
+}
