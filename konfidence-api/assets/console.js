@@ -41,6 +41,7 @@ const clock = { server: 0, seen: 0, speed: 1 };
 function setClock(page) {
   const { now = "", speed = "1" } = part("app", page).dataset;
   Object.assign(clock, { server: Date.parse(now), seen: performance.now(), speed: Number(speed) });
+  formatTimes(page);
 }
 
 function serverTime() {
@@ -237,11 +238,8 @@ function bodyOf(form) {
   return body;
 }
 
-/**
- * @param {HTMLFormElement} form
- * @param {string} path
- */
-async function post(form, path, etag = form.closest("dialog")?.dataset.etag) {
+/** @param {HTMLFormElement} form */
+async function post(form, path = form.dataset.post ?? "", etag = form.closest("dialog")?.dataset.etag) {
   // The token is asked for now: it is in no page, and another tab may have begun a new session.
   const me = await fetch("/konfidence/v1/me");
   if (!me.ok) return me;
@@ -257,29 +255,26 @@ async function post(form, path, etag = form.closest("dialog")?.dataset.etag) {
  */
 async function postEach(form, boxes) {
   const ticked = boxes.filter((box) => box.checked);
-  const refusals = [];
-  for (const box of ticked) {
+  const sent = ticked.map(async (box) => {
     const response = await post(form, box.value, box.dataset.etag);
-    if (response.ok) box.checked = false;
-    else refusals.push(`${box.parentElement?.textContent}: ${(await response.json()).detail}`);
-  }
+    box.checked = !response.ok;
+    return response.ok ? [] : [`${box.parentElement?.textContent}: ${(await response.json()).detail}`];
+  });
+  const refusals = (await Promise.all(sent)).flat();
   form.dataset.done = `${ticked.length - refusals.length} of ${boxes.length} approved.`;
   const detail = ticked.length === 0 ? "nothing is ticked" : `${refusals.join("; ")}. ${form.dataset.done}`;
   return Response.json({ detail }, { status: ticked.length > 0 && refusals.length === 0 ? 200 : 409 });
 }
 
-/**
- * @param {HTMLFormElement} form
- * @param {string} path
- */
-async function send(form, path) {
+/** @param {HTMLFormElement} form */
+async function send(form) {
   const dialog = form.closest("dialog");
   if (isSending || dialog?.querySelector("footer button:disabled")) return;
   isSending = true;
   enableActions();
   try {
     const boxes = [...form.querySelectorAll("input")].filter((box) => box.name === "each.promotion");
-    const response = await (boxes.length > 0 ? postEach(form, boxes) : post(form, path));
+    const response = await (boxes.length > 0 ? postEach(form, boxes) : post(form));
     const answer = await response.json();
     const { then } = form.dataset;
     if (then !== undefined && (response.ok || !dialog)) {
@@ -335,25 +330,18 @@ function lost() {
   timers.retry = setTimeout(connect, RETRY);
 }
 
+/** Shows the state of the connection. An open dialog covers the page's banner, so it has one of its own. */
 function showConnection() {
-  const banner = part("outdated");
   const state = outdatedSince === undefined ? "Live" : isSignedOut ? "Signed out" : "Out of date";
   enableActions();
-  if (part("live").textContent === state) return;
-  part("live").textContent = state;
+  if (part("live").textContent !== state) part("live").textContent = state;
   document.body.classList.toggle("offline", outdatedSince !== undefined);
-  banner.replaceChildren();
-  if (outdatedSince === undefined) return;
   const remedy = isSignedOut ? "Your session has ended." : "Reconnecting…";
-  banner.append(element("span", "", `This page is out of date since ${instant(outdatedSince)}, and actions are disabled. ${remedy}`));
-  if (isSignedOut) banner.append(Object.assign(element("a", "button", "Sign in"), { href: "/auth/login", target: "_blank" }));
-}
-
-/** Repeats the banner in an open dialog, which covers it. */
-function showConnectionInDialog() {
-  const note = document.querySelector("dialog .connection");
-  if (note && note.textContent !== part("outdated").textContent) {
-    note.replaceChildren(...[...part("outdated").childNodes].map((node) => node.cloneNode(true)));
+  const text = outdatedSince && `This page is out of date since ${instant(outdatedSince)}, and actions are disabled. ${remedy}`;
+  for (const banner of document.querySelectorAll("#outdated, dialog .connection")) {
+    if (banner.firstChild?.textContent === text) continue;
+    banner.replaceChildren(...(text ? [element("span", "", text)] : []));
+    if (text && isSignedOut) banner.append(Object.assign(element("a", "button", "Sign in"), { href: "/auth/login", target: "_blank" }));
   }
 }
 
@@ -388,7 +376,6 @@ async function refresh() {
 function show(page) {
   const focused = document.activeElement;
   setClock(page);
-  formatTimes(page);
   document.title = page.title;
   morph(part("app"), part("app", page));
   // An element that had to move has lost the focus. One that is gone, like the button of a finished action, leaves it to the content.
@@ -469,7 +456,7 @@ function onSubmit(event) {
   clearTimeout(timers.typing);
   const fields = [...new FormData(form, event.submitter)].map(([name, value]) => [name, String(value)]);
   if (form.dataset.post) {
-    send(form, form.dataset.post);
+    send(form);
   } else if (form.dataset.cookies !== undefined) {
     for (const [name, value = ""] of fields) {
       document.cookie = `${name}=${encodeURIComponent(value)}; Path=/; SameSite=Lax; Max-Age=31536000`;
@@ -497,14 +484,10 @@ function start() {
   const dialog = document.querySelector("dialog");
   if (dialog) present(dialog);
   setClock(document);
-  formatTimes(document);
   showConnection();
   awaitUntil();
   connect();
-  setInterval(() => {
-    formatTimes(document);
-    showConnectionInDialog();
-  }, 1000);
+  setInterval(() => formatTimes(document), 1000);
   document.addEventListener("click", onClick);
   document.addEventListener("submit", onSubmit);
   document.addEventListener("input", onInput);
