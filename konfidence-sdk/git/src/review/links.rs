@@ -29,3 +29,24 @@ pub(super) fn of(change: &Change, ledgers: &[&Ledger]) -> Option<String> {
     };
     Some(url).filter(|url| is_link(url))
 }
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk_core::internal::versions::Versions;
+
+    use super::*;
+
+    #[test]
+    fn v41_labels_link_to_a_comparison_or_to_the_new_commit() {
+        let [present, next] = ["1", "2@sha256:ab"].map(|version| Versions::from_iter([("web", version)]));
+        let link = |old: &str, new: &str| {
+            let ledgers = [("web=1", old), ("web=2", new)]
+                .map(|(key, page)| Ledger { sources: [(key.into(), page.into())].into(), ..Ledger::default() });
+            of(&present.changes_to(&next)[0], &ledgers.each_ref())
+        };
+        let new = "https://git.example/web/commit/b2";
+        assert_eq!(link("https://git.example/web/commit/a1", new).unwrap(), "https://git.example/web/compare/a1...b2");
+        assert_eq!(link("https://git.example/fork/commit/a1", new).unwrap(), new);
+        assert_eq!(link(new, "javascript:alert(1)"), None);
+    }
+}
