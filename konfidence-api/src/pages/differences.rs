@@ -16,7 +16,7 @@ use super::findings::{self, Consent};
 use super::parts::table;
 use super::text::{listed, plural, sentence};
 use crate::problem::Answer;
-use crate::read::Call;
+use crate::read::{Call, Flow};
 
 /// Maximum number of changes that are shown beside a candidate.
 const MAX_TAGS: usize = 6;
@@ -143,6 +143,14 @@ impl<'a> Differences<'a> {
             },
         } } }
     }
+}
+
+/// Shows in a line what a candidate of any project changes, or nothing while that is not known.
+pub(super) async fn of_candidate(call: &Call, flow: &Flow, to: &str) -> Answer<Markup> {
+    let call = &Call { project: flow.project().into(), ..call.clone() };
+    let differences = Differences::of(call).await?;
+    let from = flow.summary.target_vector.as_deref().unwrap_or_default();
+    Ok(html! { @if differences.between(from, to).is_ok() { (differences.tags(from, to)) } })
 }
 
 fn not_examined() -> Markup {

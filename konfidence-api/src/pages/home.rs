@@ -11,13 +11,15 @@ use super::icons::icon;
 use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
 use super::text::{Marks, plural, since};
-use super::{Page, origins, reviews};
+use super::{Page, differences, origins, reviews};
 use crate::inbox::{self, Decision};
 use crate::problem::Answer;
 use crate::read::{self, Call, Failure, Hit, Standing};
 
 /// Maximum number of failures that are listed.
 const MAX_FAILURES: usize = 50;
+/// Maximum number of decisions whose changes are read from registries.
+const MAX_COMPARED: usize = 20;
 
 pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let projects = read::projects(call).await?;
@@ -35,6 +37,21 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
         }
     }
     let wording = |project: &str| wordings.get(project)?.as_ref();
+    let mut rows = Vec::new();
+    for decision in shown {
+        let project = decision.subject().1;
+        if let Some(row) = through_git(call, decision, &git_stages[project]) {
+            rows.push(row);
+            continue;
+        }
+        let changes = match decision {
+            Decision::Promotion(flow, promotion) if rows.len() < MAX_COMPARED => {
+                differences::of_candidate(call, flow, &promotion.spec.vector).await?
+            }
+            _ => html! {},
+        };
+        rows.push(item(call, decision, wording(project), &changes));
+    }
     let main = html! {
         (heading("Needs you", "What has failed and what you can decide now, in all projects."))
         @if !failures.is_empty() {
@@ -44,10 +61,7 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
         }
         section.card aria-label="Decisions" {
             @if !shown.is_empty() {
-                ol.items { @for decision in shown {
-                    @let project = decision.subject().1;
-                    (through_git(call, decision, &git_stages[project]).unwrap_or_else(|| item(call, decision, wording(project))))
-                } }
+                ol.items { @for row in &rows { (row) } }
                 @for (project, _) in git_stages.iter().filter(|(_, stages)| !stages.is_empty()) { (together(project, shown)) }
             } @else if let Some(project) = projects.first() {
                 (empty("done", if failures.is_empty() { "Nothing waits for you." } else { "No decision waits for you." }, &html! {
@@ -114,7 +128,7 @@ fn together(project: &str, shown: &[Decision]) -> Markup {
     html! { @if names.len() > 1 { footer { a.text href=(review_page(project, &names.join(","))) { "Review these " (names.len()) " of " (project) " together…" } } } }
 }
 
-fn item(call: &Call, decision: &Decision, wording: Option<&Wording>) -> Markup {
+fn item(call: &Call, decision: &Decision, wording: Option<&Wording>, changes: &Markup) -> Markup {
     let (kind, project, name) = decision.subject();
     let what = match decision {
         Decision::Promotion(flow, promotion) => html! {
@@ -131,6 +145,7 @@ fn item(call: &Call, decision: &Decision, wording: Option<&Wording>) -> Markup {
         div {
             div.row.wrap { (what) span.tag { (if project.is_empty() { "upgrade" } else { project }) } }
             p { @match &*decision.waits_for() { "promote" => "Waits to be promoted", what if what.starts_with("changes") => (super::text::capital(what)), what => { "Waits for " (what) } } span.dim { " · " (since(decision.since(), call.now())) } }
+            (changes)
         }
         a.button href=(decision.page()) { (decision.step()) "…" span.unseen { " " (name) } }
     } }

@@ -55,9 +55,12 @@ async fn every_page_and_action_of_the_demo_works() {
 async fn approving(tour: &Tour) {
     let browser = &tour.browser;
     tour.open("/").await;
-    for parts in [["test-to-eu #4", "Review"], ["ovens-winter", "group factory"], ["storefront-kiosk", "Promote"]] {
+    for parts in
+        [["test-to-eu #5", "recipes 2.1.0 → 2.3.0"], ["ovens-winter", "group factory"], ["storefront-kiosk", "Promote"]]
+    {
         browser.sees("li.item", &parts).await;
     }
+    browser.misses("main", "test-to-eu #4").await;
     tour.audit().await;
 
     browser.click(".side", "", "Flows").await;
