@@ -18,9 +18,9 @@ impl Exchange {
     /// Finds the oldest of the last commits that have the values of `answer`. Later ones have changed other lines of its files.
     pub(super) async fn origin(&self, git: &dyn Git, answer: &Answer) -> Option<Origin> {
         let Question { remote, target, .. } = &self.question;
-        let (recorded, values) = self.known.as_ref()?;
-        let since =
-            recorded.as_ref().filter(|_| *values != answer.values).or(self.last.as_ref().map(|last| &last.head))?;
+        let earlier = self.known.as_ref().filter(|(_, values)| *values != answer.values);
+        // A bot may commit before the stage's first values are recorded.
+        let since = earlier.and_then(|(commit, _)| commit.as_ref()).or(self.last.as_ref().map(|last| &last.head))?;
         let log = git.log(remote, since, &answer.head).await.ok()?;
         let mut origin = None;
         for commit in &log {
@@ -74,6 +74,39 @@ fn significant_lines(text: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use futures::executor::block_on;
+    use serde_json::json;
+
+    use super::{BTreeSet, Exchange, Question};
+    use crate::{MemoryGit, Remote};
+
+    #[test]
+    fn v30_a_commit_before_the_first_record_is_found() {
+        let git = MemoryGit::default();
+        let remote = Remote::new("https://git.example/shop.git", "main");
+        let fields = json!([{"component": "web", "file": "dev.yaml", "path": "tag"}]);
+        let target = json!({"url": remote.url, "branch": "main", "fields": fields, "observe": []});
+        let target = serde_json::from_value(target).unwrap();
+        let mut exchange = Exchange {
+            question: Question { remote, target, serial: 0, pending: None, wanted: None, are_gates_open: true },
+            revisions: BTreeSet::new(),
+            history_since: None,
+            baseline: None,
+            known: None,
+            last: None,
+            max_age: Duration::ZERO,
+        };
+        git.commit("main", "dev.yaml", "tag: v1");
+        exchange.last = Some(block_on(exchange.clone().run(Arc::new(git.clone()))).unwrap());
+        let of_bot = git.commit("main", "dev.yaml", "tag: v2");
+        git.commit("main", "README.md", "a later commit");
+        let answer = block_on(exchange.run(Arc::new(git))).unwrap();
+        assert_eq!(answer.origin.as_ref().map(|origin| &origin.commit.id), Some(&of_bot));
+    }
+
     #[test]
     fn v41_only_configuration_counts_as_another_change() {
         for (after, expected) in [
