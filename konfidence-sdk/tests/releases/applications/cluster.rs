@@ -22,6 +22,8 @@ pub(super) struct State {
     inventory: BTreeSet<String>,
     version: u64,
     pub(super) requests: usize,
+    /// The patches and deletions among the requests.
+    pub(super) writes: usize,
     pub(super) is_denied: bool,
     /// The status and the text with which each dry run is answered.
     pub(super) refusal: Option<(u16, &'static str)>,
@@ -47,6 +49,7 @@ impl State {
 
     fn answer(&mut self, request: &LiveRequest) -> Result<Value, (u16, &'static str)> {
         self.requests += 1;
+        self.writes += usize::from(matches!(request.verb, LiveVerb::Delete(..) | LiveVerb::Patch(_)));
         let key = format!("{} {}", request.resource.kind, request.name);
         let stored = self.objects.get(&key).cloned().ok_or((404, "not found"));
         let at = |version: Value| {

@@ -72,11 +72,11 @@ fn no_edit_costs_data_if_the_controllers_are_killed_after_any_write() {
                 1
             );
             assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/InPlace");
-            let objects = cluster.state().objects.clone();
+            let written = cluster.state().writes;
             landscape.world.restart();
             // Workloads are read once a minute (D282).
             landscape.wait(HOUR);
-            assert_eq!(cluster.state().objects, objects, "a write at rest");
+            assert_eq!(cluster.state().writes, written, "a write at rest");
             if landscape.world.invariants.fuse.lock().unwrap().is_some() {
                 break;
             }
