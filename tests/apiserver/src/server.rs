@@ -1,9 +1,11 @@
 //! One API server with its etcd and its controller manager, in a directory of its own.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -294,15 +296,17 @@ fn client_config(directory: &Path, port: u16, role: Role) -> Value {
     })
 }
 
-/// Returns free ports. All are bound at once, so that they differ.
+/// Returns free ports, and none twice in this process: a port looks free until its server has started, and two API
+/// servers that got one port for etcd would share their objects.
 pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Error> {
-    let listeners: Vec<_> = (0..N)
-        .map(|_| TcpListener::bind(("127.0.0.1", 0)))
-        .collect::<Result<_, _>>()
-        .map_err(Error::file("find a free port"))?;
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
     let mut ports = [0; N];
-    for (port, listener) in ports.iter_mut().zip(&listeners) {
-        *port = listener.local_addr().map_err(Error::file("find a free port"))?.port();
+    for port in &mut ports {
+        while *port == 0 || !given.insert(*port) {
+            let address = TcpListener::bind(("127.0.0.1", 0)).and_then(|listener| listener.local_addr());
+            *port = address.map_err(Error::file("find a free port"))?.port();
+        }
     }
     Ok(ports)
 }
