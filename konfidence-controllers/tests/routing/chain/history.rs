@@ -81,13 +81,14 @@ impl History {
     /// `soak`. The promotions in `rollbacks` need no soak.
     pub(super) fn check_gates(&self, approver: &str, soak: SignedDuration, rollbacks: &[String]) -> Result<(), String> {
         let (writes, mut promotions) = (self.writes.lock().unwrap(), BTreeMap::new());
+        let time = |object: &Value, pointer| text(object, pointer).parse::<Timestamp>().unwrap();
         let (mut dev, mut deployed_at) = (&Value::Null, BTreeMap::new());
         for (write, arrived) in writes.iter() {
             let (name, vector) = (text(&write.new, "/metadata/name"), text(&write.new, "/spec/vector"));
             match (&*text(&write.new, "/kind"), &*name) {
                 ("VectorPromotion", _) => drop(promotions.insert(name, &write.new)),
                 ("VectorDeployment", _) if name.starts_with("dev") => {
-                    deployed_at.insert(vector, text(&write.new, "/metadata/creationTimestamp"));
+                    deployed_at.insert(vector, time(&write.new, "/metadata/creationTimestamp"));
                 }
                 ("Stage", "dev") => dev = &write.new,
                 ("Stage", "test") if vector != text(&write.old, "/spec/vector") => {
@@ -98,10 +99,10 @@ impl History {
                         return Err(format!("{vector} reached test without an approval: {promotion:?}"));
                     }
                     // The time of the activation is the controller's; those before and after it are not.
-                    let since = text(dev, "/status/active/activatedAt");
+                    let since = || time(dev, "/status/active/activatedAt");
                     let has_soaked = dev["status"]["active"]["vector"] == *vector
-                        && deployed_at[&vector] <= since
-                        && since.parse::<Timestamp>().unwrap() + soak <= *arrived;
+                        && deployed_at[&vector] <= since()
+                        && since() + soak <= *arrived;
                     if !has_soaked && !rollbacks.contains(&by) {
                         return Err(format!("{vector} reached test at {arrived} without its soak: {}", dev["status"]));
                     }
