@@ -6,6 +6,7 @@ mod generated;
 mod host;
 mod patterns;
 mod proposals;
+mod search;
 mod statuses;
 mod world;
 

@@ -59,6 +59,10 @@ pub(super) const PLACES: &[Row] = {
         row("konfidence-sdk-sim", "lib", "tests::triggers::", In(Simulations)),
         row("konfidence-sdk-sim", "lib", "tests::upgrade::invariants_hold", In(Simulations)),
         row("exhaustive", "statements", "", In(Searches)),
+        // The part `searches` builds these with optimizations.
+        row("konfidence-sdk", "git", "search::long::", Elsewhere),
+        // It writes the data of a release.
+        row("konfidence-sdk", "git", "search::released::record", Elsewhere),
 
         // The other tests of its module run it as their child process.
         row("konfidence-registry", "registry", "cloud::pod", Elsewhere),

@@ -1,0 +1,62 @@
+//! A project with `apps` as an earlier release has left it: with an open pull request, a hotfix and a failed version.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
+
+use super::events::Event::{Approve, Hotfix, Merge, Release, ReleaseFailingHook};
+use super::events::Start;
+use super::ready;
+use super::world::{Saved, World};
+
+const FILE: &str = "apps.json.gz";
+
+fn releases() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/data")
+}
+
+fn row(world: &World) -> String {
+    let table = ready(world.project().versions()).unwrap().unwrap();
+    table.rows[0].cells.iter().flatten().map(ToString::to_string).collect::<Vec<_>>().join(" | ")
+}
+
+const RECORDED: &str = "1.3.0 failed | 1.2.0 | 1.1.1 hotfix → 1.2.0 waits for merge";
+
+#[test]
+#[ignore = "tests/released/README.md has the command, which records a release"]
+fn record_a_project_with_apps() {
+    let world = World::restore(Start::named("prod waits for a merge").world());
+    world.run(|running| {
+        for event in [Merge, Hotfix, Release, Approve, ReleaseFailingHook] {
+            assert!(running.apply(event).unwrap(), "{event:?}");
+            running.settle().unwrap();
+        }
+    });
+    assert_eq!(row(&world), RECORDED);
+    let file = File::create(releases().join(std::env::var("KONFIDENCE_RELEASE").unwrap()).join(FILE)).unwrap();
+    serde_json::to_writer(GzEncoder::new(file, Compression::best()), &world.save()).unwrap();
+}
+
+#[test]
+fn a_project_of_a_release_goes_on() {
+    let files =
+        fs::read_dir(releases()).unwrap().filter_map(|release| File::open(release.unwrap().path().join(FILE)).ok());
+    let recorded: Vec<Saved> = files.map(|file| serde_json::from_reader(GzDecoder::new(file)).unwrap()).collect();
+    assert!(!recorded.is_empty(), "the recorded project is missing");
+    for saved in recorded {
+        let world = World::restore(saved);
+        let (head, pull_requests) = (world.host.main(), world.host.green_pull_requests());
+        world.run(|running| {
+            running.settle().unwrap();
+            assert_eq!(row(&world), RECORDED);
+            assert_eq!((world.host.main(), world.host.green_pull_requests()), (head, pull_requests));
+            assert!(running.apply(Merge).unwrap());
+            running.settle().unwrap();
+            assert_eq!(row(&world), "1.3.0 failed | 1.2.0 | 1.2.0");
+            running.finish().unwrap();
+        });
+    }
+}

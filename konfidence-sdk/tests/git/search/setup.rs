@@ -1,0 +1,112 @@
+//! `konfidence setup --prune`, with the controllers running between any two of its writes.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use k8s_openapi::ByteString;
+use konfidence_sdk::git::Credentials;
+use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk::project::SetupHost;
+use konfidence_sdk::project::pushes::PushesError;
+use konfidence_sdk::store::Precondition;
+use konfidence_sdk::store::engine::{Document, EngineError, Scope};
+use konfidence_sdk::types::policy::Author;
+use serde_json::{Value, json};
+
+use super::facts::Settings;
+use super::ready;
+use super::world::{Running, World};
+use crate::host::URL;
+
+/// All stages that have a file and a cluster.
+pub(super) const STAGES: [&str; 4] = ["dev", "staging", "qa", "prod"];
+
+fn file(settings: &Settings) -> String {
+    let stages = settings.stages.iter().map(|stage| {
+        let keys = if stage == "prod" { &settings.prod } else { "approval: false" };
+        format!("  {stage}: {{cluster: {stage}, {keys}}}\n")
+    });
+    let apps =
+        "[{fields: [{file: '{stage}/{app}.yaml', path: tag, image: registry.example/cart}], argocd: argocd/cart}]";
+    format!("project: shop\ngit: {{url: '{URL}'}}\napps: {apps}\nstages:\n{}", stages.collect::<String>())
+}
+
+impl World {
+    /// Creates an object, or gives it this spec and these annotations. Kinds that no controller reads are left out.
+    pub(super) fn apply(&self, object: &Value) {
+        let Some(collection) = self.collection(object["kind"].as_str().unwrap()) else { return };
+        let [namespace, name] = ["namespace", "name"].map(|key| object["metadata"][key].as_str().unwrap_or_default());
+        let changed = |stored: &Document| {
+            let mut json = stored.json().clone();
+            json_patch::merge(&mut json["metadata"], &object["metadata"]);
+            if object["spec"].as_object().is_some_and(|spec| !spec.is_empty()) {
+                json["spec"] = object["spec"].clone();
+            }
+            Ok::<_, EngineError>(json)
+        };
+        if collection.create(object.clone(), Scope::Whole).is_err() {
+            collection
+                .update(namespace, name, &Precondition { uid: None, resource_version: None }, Scope::Whole, changed)
+                .unwrap();
+        }
+    }
+}
+
+struct Admin<'a, 'b> {
+    running: &'a Running<'b>,
+    verdict: RefCell<Result<(), String>>,
+}
+
+impl Admin<'_, '_> {
+    fn note(&self, verdict: Result<(), String>) {
+        _ = self.verdict.replace_with(|earlier| earlier.clone().and(verdict));
+    }
+}
+
+impl SetupHost for Admin<'_, '_> {
+    async fn apply(&self, object: &Value) -> Result<(), PushesError> {
+        self.running.world.apply(object);
+        self.note(self.running.reconcile());
+        Ok(())
+    }
+
+    async fn author(&self) -> Result<Author, PushesError> {
+        Ok(Author::new("admin", Vec::new()))
+    }
+
+    async fn pause(&self, _: Duration) {
+        self.note(self.running.tick());
+    }
+}
+
+impl Running<'_> {
+    /// Sets the project up with these settings, and returns the lines of its plan about releases that wait.
+    pub(super) fn set_up(&self, settings: Settings) -> Result<Vec<String>, String> {
+        let world = self.world;
+        let apps = Apps::parse(&file(&settings)).unwrap().unwrap();
+        world.facts().settings = settings;
+        let expansion = apps.expand(&ready(apps.read(&*world.host, &Credentials::default())).unwrap()).unwrap();
+        let project = world.project();
+        let changes = ready(project.compare_apps(&expansion)).unwrap();
+
+        let keys = STAGES.iter().map(|stage| (format!("cluster.{stage}"), *stage)).chain([("url".into(), URL)]);
+        let data: BTreeMap<_, _> = keys.map(|(key, text)| (key, ByteString(text.into()))).collect();
+        let mut common = vec![
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "konfidence-system"}}),
+            json!({
+                "apiVersion": "v1", "kind": "Secret", "data": data,
+                "metadata": {"namespace": "konfidence-system", "name": "git-shop"},
+            }),
+        ];
+        common.extend(expansion.common_objects(&changes, true));
+        let admin = Admin { running: self, verdict: RefCell::new(Ok(())) };
+        for stage in changes.gone.values() {
+            ready(project.detach_from_git(stage)).unwrap();
+            admin.note(self.reconcile());
+        }
+        ready(project.set_up_apps(&expansion, &common, &admin))
+            .map_err(|error| format!("the set-up fails: {error}"))?;
+        admin.verdict.into_inner().map(|()| Vec::new())
+    }
+}
