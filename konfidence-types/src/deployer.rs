@@ -102,6 +102,8 @@ vocabulary! {
         Unconfirmed,
         /// `Unknown`: a cluster of the stage does not answer, or refuses its token.
         ClusterUnreachable,
+        /// `False`: the vector is not committed, because of what has happened since its promotion. The message has the remedy.
+        Held,
     }
 }
 

@@ -72,6 +72,28 @@ pub struct GitTarget {
     /// other writers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<GitApp>,
+    /// The rules of the flow that leads to the stage. They are checked again before each commit and merge, so a change of them
+    /// also holds a vector whose promotion has started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flow: Option<GitFlow>,
+}
+
+/// What a vector needs in order to enter a stage through git.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct GitFlow {
+    /// The Landscape that it has to come from. Absent: this is a first stage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub source: Option<String>,
+    /// Whether a person has to have approved it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub require_approval: bool,
+    /// Whether a pod has to have run each new version in an earlier stage, unless a person approves it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub require_running_pod: bool,
 }
 
 /// The settings of a target that is one app of a repository.

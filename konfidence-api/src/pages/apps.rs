@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{Placed, abbreviated, table, tag};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, table, tag};
 use konfidence_sdk::project::versions::{Cell, Next, Note, Review, Row, State, VersionTable};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
@@ -25,7 +25,7 @@ const MAX_NOTES: usize = 50;
 /// By the names of their promotions.
 type Decisions<'a> = BTreeMap<&'a str, &'a Review>;
 
-async fn read(call: &Call, stages: &[Placed]) -> Answer<VersionTable> {
+async fn read(call: &Call, stages: &[LandscapeStage]) -> Answer<VersionTable> {
     let overview = Box::pin(call.cached_promotions().overview(&call.project)).await?;
     let mut gates = Vec::new();
     for placed in stages {
@@ -34,7 +34,7 @@ async fn read(call: &Call, stages: &[Placed]) -> Answer<VersionTable> {
     Ok(table(&overview, stages, &read::visible(call, &call.project).await?, &gates, call.now()))
 }
 
-pub(super) async fn page(call: &Call, stages: &[Placed]) -> Answer<Page> {
+pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page> {
     let VersionTable { stages: columns, mut rows, mut notes, mut decisions, .. } = read(call, stages).await?;
     let filter = call.parameter("filter").trim().to_lowercase();
     if !filter.is_empty() {
@@ -93,7 +93,7 @@ fn fits(row: &Row, filter: &str) -> bool {
     texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
 }
 
-async fn dialog(call: &Call, stages: &[Placed]) -> Answer<Option<Dialog>> {
+async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Option<Dialog>> {
     let of = call.parameter("of");
     if call.parameter("dialog") != "approve" {
         return Ok(None);

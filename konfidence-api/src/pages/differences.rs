@@ -6,7 +6,7 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::impact::Direction;
 use konfidence_sdk::git::project::internal::warnings_of_versions;
 use konfidence_sdk::project::versions::Versions;
-use konfidence_sdk::project::versions::internal::{Placed, is_through_git};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git};
 use konfidence_sdk::registry::vector::{ConfigDifference, Difference};
 use konfidence_sdk::types::delivery::condition_type::IN_PLACE;
 use konfidence_sdk::types::{Stage, VectorPromotion, condition};
@@ -52,7 +52,7 @@ impl Compared {
 pub(super) struct Differences<'a> {
     call: &'a Call,
     is_allowed: bool,
-    git_stages: Vec<Placed>,
+    git_stages: Vec<LandscapeStage>,
 }
 
 impl<'a> Differences<'a> {

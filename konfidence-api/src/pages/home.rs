@@ -4,7 +4,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
-use konfidence_sdk::project::versions::internal::Placed;
+use konfidence_sdk::project::versions::internal::LandscapeStage;
 use maud::{Markup, html};
 
 use super::icons::icon;
@@ -107,7 +107,7 @@ fn review_page(project: &str, promotions: &str) -> String {
 }
 
 /// Shows a candidate by its changes, if its target is among `stages`.
-fn through_git(call: &Call, decision: &Decision, stages: &[Placed]) -> Option<Markup> {
+fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> Option<Markup> {
     let Decision::Promotion(flow, promotion) = decision else { return None };
     let review = reviews::of(call, stages, promotion)?;
     Some(html! { li.item data-key={ (flow.project()) "/" (review.promotion) } {

@@ -1,6 +1,6 @@
 //! The evidence for an approval through git, and the dialog that approves several after one review (V41, V43).
 
-use konfidence_sdk::project::versions::internal::{Placed, abbreviated, review};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, review};
 use konfidence_sdk::project::versions::{Review, Run};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::VectorPromotion;
@@ -19,9 +19,9 @@ use crate::read::{Call, tag};
 pub(super) const MAX_REVIEWED: usize = 50;
 
 /// Returns the review of a promotion whose target is among `stages`.
-pub(super) fn of(call: &Call, stages: &[Placed], promotion: &VectorPromotion) -> Option<Review> {
+pub(super) fn of(call: &Call, stages: &[LandscapeStage], promotion: &VectorPromotion) -> Option<Review> {
     let spec = &promotion.spec;
-    let is_target = |placed: &&Placed| {
+    let is_target = |placed: &&LandscapeStage| {
         placed.landscape == spec.target.landscape && placed.stage.metadata.name.as_ref() == Some(&spec.target.name)
     };
     let target = stages.iter().find(is_target)?;
@@ -95,7 +95,7 @@ pub(super) fn show(call: &Call, review: &Review) -> Markup {
 }
 
 /// Returns the dialog for the promotions that the URL names. The script sends one approval for each box that is ticked.
-pub(super) async fn several(call: &Call, stages: &[Placed]) -> Answer<Dialog> {
+pub(super) async fn several(call: &Call, stages: &[LandscapeStage]) -> Answer<Dialog> {
     let mut items = Vec::new();
     for name in call.parameter("of").split(',').take(MAX_REVIEWED) {
         let Some(promotion) = call.service.store.get(&Key::<VectorPromotion>::new(&*call.project, name)).await? else {

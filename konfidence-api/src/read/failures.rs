@@ -1,7 +1,7 @@
 //! What has failed and needs a person, in all projects (W74).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{Placed, is_through_git, summary};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git, summary};
 use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::delivery::ReturnReason;
 use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
@@ -44,7 +44,7 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             let watch = konfidence_sdk::policy::failed_watch(&failed.stage, &failed.stage.spec.vector);
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));
             if is_through_git(&failed.stage) {
-                let note = summary(project, &Placed::new(landscape, failed.stage.clone()));
+                let note = summary(project, &LandscapeStage::new(landscape, failed.stage.clone()));
                 let is_edited = super::standing(&failed.stage).0 == super::Standing::Edited;
                 add(if is_edited { Failure::HOTFIX } else { "Stage" }, note.subject(), &note.text, page);
                 continue;

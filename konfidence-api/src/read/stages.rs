@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::policy::{StageGates, StageName, failed_watch, is_marked};
-use konfidence_sdk::project::versions::internal::{Placed, is_through_git};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
 use konfidence_sdk::types::cluster::{CONNECTED, HELD};
 use konfidence_sdk::types::delivery::ReturnReason;
@@ -80,7 +80,7 @@ pub(super) async fn failed_stages(call: &Call, project: &str) -> Answer<Vec<Plac
 }
 
 /// Returns those of [`stages`] that are released through git.
-pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<Placed>> {
+pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<LandscapeStage>> {
     fn values(stage: &Stage) -> Vec<String> {
         Vec::from_iter(is_through_git(stage).then(|| "git".to_owned()))
     }
@@ -90,7 +90,7 @@ pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<Placed>
     let mut all = Vec::new();
     for (landscape, namespace) in readable_namespaces(call, project).await? {
         let listed = call.service.store.list(&Query::within(namespace).by(BY_WAY, "git")).await?;
-        all.extend(listed.items.into_iter().map(|stage| Placed::new(&landscape, stage)));
+        all.extend(listed.items.into_iter().map(|stage| LandscapeStage::new(&landscape, stage)));
     }
     Ok(all)
 }

@@ -53,8 +53,9 @@ impl Diff {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.cluster.connect().await?;
         let reader = self.registry.reader()?;
-        let named = self.candidate.find(&cluster, &self.name).await?.map(|review| review.promotion);
-        let key = Key::<VectorPromotion>::new(&cluster.namespace, named.as_ref().unwrap_or(&self.name));
+        let named = self.candidate.find_any(&cluster, &self.name).await?;
+        let key =
+            Key::<VectorPromotion>::new(&cluster.namespace, named.as_ref().map_or(&self.name, |it| &it.promotion));
         let Some(promotion) = cluster.store.get(&key).await.map_err(|error| cluster.read_failure(error))? else {
             let missing = Failure::NotFound(format!(
                 "promotion {key} does not exist: check its name, and name the project with -n"
@@ -74,7 +75,7 @@ impl Diff {
             let lines = crate::git::diff(&reader, &target, to).await?;
             let waiting =
                 cluster.in_project(async |project| project.candidates(&name.name, &name.landscape).await).await?;
-            let review = waiting.into_iter().find(|review| review.promotion == key.name());
+            let review = waiting.into_iter().find(|review| review.promotion == key.name()).or(named);
             if let Some(format) = self.output {
                 return format.print(&json!({"to": to, "lines": lines, "review": review}));
             }

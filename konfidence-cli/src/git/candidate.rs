@@ -24,12 +24,17 @@ pub(crate) struct CandidateArgs {
 impl CandidateArgs {
     /// Returns the candidate that the user may mean, which is the newest by default. `None`: `app` is the name of a promotion.
     pub(crate) async fn find(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
-        Ok(self.fitting(cluster, app).await?.into_iter().next())
+        Ok(self.fitting(cluster, app, false).await?.into_iter().next())
+    }
+
+    /// Like [`find`](Self::find), and a version that is promoted but not yet in git counts too, such as that of a pull request.
+    pub(crate) async fn find_any(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
+        Ok(self.fitting(cluster, app, true).await?.into_iter().next())
     }
 
     /// Like [`find`](Self::find), but fails with the review unless the version names all that it changes.
     pub(crate) async fn exactly(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
-        let fitting = self.fitting(cluster, app).await?;
+        let fitting = self.fitting(cluster, app, false).await?;
         let Some(newest) = fitting.first() else { return Ok(None) };
         let mut named =
             fitting.iter().filter(|review| self.version.as_ref().is_some_and(|version| review.is_named_by(version)));
@@ -44,7 +49,7 @@ impl CandidateArgs {
     }
 
     /// Returns the candidates with the version, or else those with its tag.
-    async fn fitting(&self, cluster: &Cluster, app: &str) -> Result<Vec<Review>, Failure> {
+    async fn fitting(&self, cluster: &Cluster, app: &str, takes_promoted: bool) -> Result<Vec<Review>, Failure> {
         let Some(stage) = &self.to else { return Ok(Vec::new()) };
         let missing =
             |what: String| Failure::NotFound(format!("{what}; see `konfidence status -n {}`", cluster.namespace));
@@ -54,6 +59,17 @@ impl CandidateArgs {
             }
             all => all?,
         };
+        let promoted = cluster.in_project(async |project| project.uncommitted(app, stage).await).await?;
+        match promoted {
+            Some(promoted) if takes_promoted => all.push(promoted),
+            Some(promoted) if all.is_empty() => {
+                return Err(missing(format!(
+                    "{} is promoted to {stage} already, and waits for its commit or merge",
+                    promoted.title
+                )));
+            }
+            _ => {}
+        }
         if all.is_empty() && crate::hints::has_app(cluster, app).await == Some(false) {
             return Err(missing(format!("project {} has no app {app}", cluster.namespace)));
         }

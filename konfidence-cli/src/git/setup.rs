@@ -147,6 +147,7 @@ impl<'a> Plan<'a> {
             plan.summary.extend(unready.map(|why| format!("  warning: {why}")));
             plan.versions.push(versions);
         }
+        plan.summary.extend(Box::pin(cluster.in_project(async |it| it.offered_again(project).await)).await?);
         plan.summary.extend(
             (!plan.grants.is_empty())
                 .then(|| "the controllers may refresh those Applications and HelmReleases, and end a sync".into()),

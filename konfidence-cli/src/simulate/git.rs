@@ -31,11 +31,13 @@ type Synced = BTreeMap<String, (String, Value)>;
 
 async fn pass(cluster: &Simulated, git: &GitProgram, synced: &mut Synced) -> Result<(), Failure> {
     let mut due = Vec::new();
-    for holder in cluster.list(&deployer::targets()).await? {
-        let Ok(target) = serde_json::from_value::<GitTarget>(holder.data["spec"]["git"].clone()) else { continue };
+    for deployment_target in cluster.list(&deployer::targets()).await? {
+        let Ok(target) = serde_json::from_value::<GitTarget>(deployment_target.data["spec"]["git"].clone()) else {
+            continue;
+        };
         // The Stage reports a repository that cannot be read.
         let Ok(head) = git.head(&Remote::new(&target.url, &target.branch), POLL).await else { continue };
-        let key = format!("{:?} {:?}", holder.metadata.uid, holder.metadata.generation);
+        let key = format!("{:?} {:?}", deployment_target.metadata.uid, deployment_target.metadata.generation);
         due.extend(synced.get(&key).is_none_or(|(known, _)| *known != head).then_some((key, head, target)));
     }
     let applications = join_all(due.iter().map(|(_, _, target)| application(git, target))).await;

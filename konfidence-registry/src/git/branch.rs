@@ -32,7 +32,7 @@ pub(super) struct Branch {
 fn can_follow(earlier: &Commit, next: &Commit) -> bool {
     [earlier, next].iter().all(|commit| commit.new_branch.is_none() && !commit.files.is_empty())
         && earlier.parent == next.parent
-        && next.files.keys().all(|file| !earlier.files.contains_key(file))
+        && next.files.keys().chain(&next.depends_on).all(|file| !earlier.files.contains_key(file))
 }
 
 impl Branch {

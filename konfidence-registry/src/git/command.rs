@@ -15,7 +15,7 @@ use tokio::process::Command;
 
 const TIMEOUT: Duration = Duration::from_mins(2);
 /// Maximum size of an output, and so of a file with a field.
-const MAX_OUTPUT: u64 = 4 << 20;
+pub(super) const MAX_OUTPUT: usize = 4 << 20;
 const INHERITED: [&str; 6] = ["PATH", "https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY", "TMPDIR"];
 
 const CREDENTIALS: &str = "the host does not accept the credentials; give the Secret a token that may read and push, as `konfidence setup` does from KONFIDENCE_GIT_TOKEN";
@@ -65,10 +65,10 @@ impl Drop for Helpers {
     }
 }
 
-async fn drain(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
+async fn drain(pipe: Option<impl AsyncRead + Unpin>, limit: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(pipe) = pipe {
-        _ = pipe.take(MAX_OUTPUT).read_to_end(&mut bytes).await;
+        _ = pipe.take(limit as u64).read_to_end(&mut bytes).await;
     }
     bytes
 }
@@ -82,13 +82,22 @@ fn program() -> PathBuf {
     std::env::split_paths(&path).map(|folder| folder.join("git")).find(is_program).unwrap_or_else(|| "git".into())
 }
 
-/// Returns the output, or git's own failure. The outer error means that git was not run to its end.
+/// Returns an output that was read up to [`MAX_OUTPUT`] as text.
+pub(super) fn text(output: Vec<u8>) -> Result<String, GitError> {
+    if output.len() == MAX_OUTPUT {
+        return Err(GitError::Refused("it has 4 MiB or more; move the version to a smaller file".into()));
+    }
+    String::from_utf8(output).map_err(|_| GitError::Refused("it is not UTF-8; save it so".into()))
+}
+
+/// Returns the first `limit` bytes of the output, or git's own failure. The outer error means that git was not run to its end.
 pub(super) async fn run(
     remote: &Remote,
     folder: &Path,
     arguments: &[&str],
     input: &str,
-) -> Result<Result<String, GitError>, GitError> {
+    limit: usize,
+) -> Result<Result<Vec<u8>, GitError>, GitError> {
     let mut command = Command::new(program());
     command.args(arguments).current_dir(folder).env_clear().kill_on_drop(true).process_group(0);
     command.envs(INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
@@ -109,14 +118,13 @@ pub(super) async fn run(
     let _helpers = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)).map(Helpers);
     let stdin = child.stdin.take();
     let feeding = async move { stdin?.write_all(input.as_bytes()).await.ok() };
-    let running = async { tokio::join!(feeding, drain(child.stdout.take()), drain(child.stderr.take()), child.wait()) };
+    let running = async {
+        tokio::join!(feeding, drain(child.stdout.take(), limit), drain(child.stderr.take(), MAX_OUTPUT), child.wait())
+    };
     let late = |_| GitError::Unavailable(format!("{} has not answered within two minutes", remote.url));
     let (_, output, errors, status) = tokio::time::timeout(TIMEOUT, running).await.map_err(late)?;
-    if output.len() as u64 == MAX_OUTPUT {
-        return Ok(Err(GitError::Refused("it has 4 MiB or more; move the version to a smaller file".into())));
-    }
-    if status.is_ok_and(|status| status.success()) {
-        return Ok(String::from_utf8(output).map_err(|_| GitError::Refused("it is not UTF-8; save it so".into())));
+    if output.len() == limit || status.is_ok_and(|status| status.success()) {
+        return Ok(Ok(output));
     }
     let said =
         without_token(&String::from_utf8_lossy(&errors).split_whitespace().collect::<Vec<_>>().join(" "), remote);

@@ -16,7 +16,9 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use konfidence_sdk::git::{Commit, Files, Git, GitError, LoggedCommit, PullRequest, Remote};
+use konfidence_sdk::git::{
+    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, PullRequest, Remote,
+};
 use tokio::sync::OwnedMutexGuard;
 
 use self::branch::Branch;
@@ -124,6 +126,10 @@ impl Git for GitProgram {
         self.mirror(remote).await?.log(from, to).await
     }
 
+    async fn history(&self, remote: &Remote, request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
+        self.mirror(remote).await?.history(request).await.map(Some)
+    }
+
     async fn pull_request(
         &self,
         remote: &Remote,
@@ -160,6 +166,11 @@ impl Git for GitProgram {
     }
 
     async fn show_gates(&self, remote: &Remote, commit: &str, are_open: bool) -> Result<(), GitError> {
-        self.on_host(remote, async |host| host.show_gates(commit, are_open).await).await
+        let closed = (!are_open).then_some("A gate has closed");
+        self.on_host(remote, async |host| host.show_gates(commit, closed).await).await
+    }
+
+    async fn show_closed_gates(&self, remote: &Remote, commit: &str, reason: &str) -> Result<(), GitError> {
+        self.on_host(remote, async |host| host.show_gates(commit, Some(reason)).await).await
     }
 }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::internal::stages::{git_target, is_of_app};
-use konfidence_sdk_core::kernel::ApiVerb::{Get, Patch};
+use konfidence_sdk_core::kernel::ApiVerb::{Get, List, Patch};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, NoCheck, Plan, domain_store,
     keys,
@@ -182,7 +182,7 @@ impl Domain for GitReleases {
         });
         kinds.kind(deployment.indexed([load::DEPLOYMENTS_BY_STAGE]).verbs([Get]).writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.settings.namespace));
-        kinds.kind::<Strict<VectorPromotion>>(KindUse::live());
+        kinds.kind::<Strict<VectorPromotion>>(KindUse::live().verbs([List]));
         kinds.kind::<Strict<VectorTemplate>>(KindUse::live().writing_status());
         kinds.kind::<Namespace>(KindUse::live());
         // The permission to patch an Application or a HelmRelease is optional, and is granted for single ones (V16).

@@ -1,8 +1,8 @@
 //! What an admin has granted to the Stages of one namespace. The apps in it share one read for each round of polls (V36).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
@@ -79,16 +79,28 @@ impl Grants {
     }
 }
 
+/// The grants of one namespace, with the round in which they were read.
+type Slot = Arc<futures::lock::Mutex<Option<(i64, Arc<Grants>)>>>;
+
 #[derive(Default)]
 pub(crate) struct SharedGrants {
     /// The end of the present round. A load has no clock, so decisions report it.
     round: AtomicI64,
-    by_namespace: futures::lock::Mutex<BTreeMap<String, (i64, Arc<Grants>)>>,
+    /// Each namespace has a lock of its own, so that a slow read delays no other project. It was last used in this round.
+    by_namespace: Mutex<BTreeMap<String, (i64, Slot)>>,
 }
 
 impl SharedGrants {
     pub(crate) fn note_round(&self, end: Timestamp) {
         self.round.store(end.as_millisecond(), Ordering::Relaxed);
+    }
+
+    fn slot(&self, namespace: &str, round: i64) -> Slot {
+        let mut slots = self.by_namespace.lock().unwrap_or_else(PoisonError::into_inner);
+        slots.retain(|_, (used_in, slot)| *used_in == round || Arc::strong_count(slot) > 1);
+        let (used_in, slot) = slots.entry(namespace.into()).or_default();
+        *used_in = round;
+        slot.clone()
     }
 
     /// Returns the grants that were read in this round. A refusal is never taken from those, so a set-up counts at once.
@@ -99,14 +111,44 @@ impl SharedGrants {
         namespace: &str,
         target: &GitTarget,
     ) -> Result<Arc<Grants>, StoreError> {
-        let mut known = self.by_namespace.lock().await;
         let round = self.round.load(Ordering::Relaxed);
-        known.retain(|_, (read_in, _)| *read_in == round);
-        if let Some((_, grants)) = known.get(namespace).filter(|(_, grants)| grants.admit(target).is_ok()) {
-            return Ok(grants.clone());
+        let slot = self.slot(namespace, round);
+        let mut known = slot.lock().await;
+        if let Some((_, grants)) = known.as_ref().filter(|(read_in, _)| *read_in >= round) {
+            if grants.admit(target).is_ok() {
+                return Ok(grants.clone());
+            }
+            // The other apps of the namespace do not wait for this read, which may well end in a refusal again.
+            drop(known);
+            let grants = Arc::new(Grants::read(domain, read, namespace).await?);
+            if grants.admit(target).is_ok() {
+                *slot.lock().await = Some((round, grants.clone()));
+            }
+            return Ok(grants);
         }
         let grants = Arc::new(Grants::read(domain, read, namespace).await?);
-        known.insert(namespace.into(), (round, grants.clone()));
+        *known = Some((round, grants.clone()));
         Ok(grants)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use konfidence_sdk_core::store::MemoryStore;
+
+    use super::*;
+    use crate::{GitStore, MemoryGit, Settings};
+
+    #[test]
+    fn v36_a_slow_read_delays_no_other_namespace() {
+        let domain = GitReleases::new(Arc::new(MemoryGit::default()), Settings::default());
+        let store = MemoryStore::new();
+        let read = Reader::cached(&store as &dyn GitStore);
+        let target = GitTarget::default();
+        let is_answered = |namespace| domain.grants.get(&domain, &read, namespace, &target).now_or_never().is_some();
+        let slow = domain.grants.slot("slow", 0);
+        let _reading = slow.try_lock().unwrap();
+        assert_eq!([is_answered("slow"), is_answered("other")], [false, true]);
     }
 }

@@ -13,7 +13,8 @@
 //! | `observe` | the objects of Argo CD and Flux, and their workloads and pods |
 //! | `evidence` | what those show of a release, as a table, and its verdict |
 //! | `record` | what is stored for a Stage, and the phases of a release |
-//! | `exchange` | the requests to the repository that a record calls for |
+//! | `load` | all that a decision on one Stage reads |
+//! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
 //! | `decide` | the rules |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
@@ -57,8 +58,8 @@ pub use observe::cache::ClusterCache;
 #[doc(hidden)]
 pub use observe::kinds;
 pub use port::{
-    Clusters, Commit, Credentials, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState,
-    Remote, check_conformance,
+    Clusters, Commit, Credentials, FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, LoggedCommit,
+    MemoryGit, PullRequest, PullRequestState, Remote, check_conformance,
 };
 
 /// The domain that releases the vector of each Stage whose DeploymentTarget has the type `konfidence.cloud/git`.

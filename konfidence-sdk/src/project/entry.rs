@@ -58,7 +58,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     ///
     /// # Errors
     /// - [`ProjectError::ConsentRequired`] if the vector would undo a hotfix, or if it goes through git and its source has rolled it
-    ///   back or is down with it. A comment that names those lets it pass.
+    ///   back or is down with it. [`Request::consenting_to`] with its names lets it pass, and so does a comment that has them.
     /// - [`ProjectError::Promotion`] if the promotion does not exist, has ended, needs no approval or has one already.
     /// - [`ProjectError::FeatureMissing`] if the Stage has gates, a pushed application or a git target, and this build lacks that.
     /// - [`ProjectError::Store`] if a request fails. Call again: an approval that was stored is then refused as `AlreadyApproved`.
@@ -192,7 +192,8 @@ impl<'a> Entry<'a> {
     }
 
     async fn approve(self, name: &str, request: &Request) -> Result<Endorsed, ProjectError> {
-        let Request { author, comment, .. } = request;
+        let author = &request.author;
+        let comment = &request.comment_with_consent();
         let key = Key::<VectorPromotion>::new(self.project, name);
         let missing = || Refusal::PromotionNotFound { promotion: key.clone() };
         let promotion = self.store.get_live(&key).await?.ok_or_else(missing)?;
@@ -262,11 +263,11 @@ impl<'a> Entry<'a> {
 
     /// Returns what a rollback through git leaves undone. A Stage that cannot be read holds up no rollback.
     async fn rollback_warning(&self, target: &TargetRef) -> Option<String> {
-        let holder = self.place(&target.landscape, &target.name).await.ok()?.git;
+        let deployment_target = self.place(&target.landscape, &target.name).await.ok()?.git;
         #[cfg(feature = "git")]
-        return crate::git::project::rollback_warning(&*holder?);
+        return crate::git::project::rollback_warning(&*deployment_target?);
         #[cfg(not(feature = "git"))]
-        holder.and(None)
+        deployment_target.and(None)
     }
 }
 

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::apps::OFFER;
+use konfidence_sdk_core::internal::eligibility::{FAILING, consent};
+use konfidence_sdk_core::internal::marks::holds::OFFER;
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_rolled_back};
 use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
 use konfidence_types::condition_type::READY;
@@ -14,7 +16,7 @@ use kube::ResourceExt;
 use super::ProjectError;
 use super::entry::Entry;
 use crate::kernel::Reader;
-use crate::promotion::{Phase, split_vector};
+use crate::promotion::Phase;
 use crate::store::{Key, StoreError};
 
 const CAN_PUSH: bool = cfg!(all(feature = "application", feature = "delivery", feature = "policy"));
@@ -31,7 +33,7 @@ impl Risk {
     /// Returns the refusal of an approval whose `comment` lacks a name.
     pub(super) fn refusal(risks: &[Self], promotion: &Key<VectorPromotion>, comment: &str) -> Option<ProjectError> {
         let names: Vec<_> = risks.iter().flat_map(|risk| risk.names.clone()).collect();
-        if names.iter().all(|name| comment.contains(name)) {
+        if names.iter().all(|name| consent::names(comment, name)) {
             return None;
         }
         let grave: Vec<_> = risks.iter().filter(|risk| !risk.names.is_empty()).collect();
@@ -112,16 +114,16 @@ impl Entry<'_> {
                 format!("{}/{} has rolled this vector back before", spec.target.landscape, spec.target.name);
             risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
         }
-        let doubts = promotion.value(&OFFER).unwrap_or_default().doubts.into_iter();
-        risks.extend(doubts.map(|statement| Risk { statement, names: Vec::new(), is_hotfix: false }));
-        if let Some(holder) = &target.git {
+        let reasons = promotion.value(&OFFER).unwrap_or_default().approval_reasons.into_iter();
+        risks.extend(reasons.map(|statement| Risk { statement, names: Vec::new(), is_hotfix: false }));
+        if let Some(deployment_target) = &target.git {
             require("git", cfg!(feature = "git"), &spec.target)?;
             #[cfg(feature = "git")]
-            risks.extend(of_git(promotion, holder, source.git.as_deref()));
+            risks.extend(of_git(promotion, deployment_target, source.git.as_deref()));
             #[cfg(feature = "git")]
             add_warnings(&mut risks, promotion, &target, &source);
             #[cfg(not(feature = "git"))]
-            let _ = holder;
+            let _ = deployment_target;
         } else {
             // Of a Stage that the user may not read, only the vector tells.
             let is_pushed = target.stage.as_deref().map_or_else(|| spec.vector.contains("/vector:"), has_application);
@@ -137,17 +139,22 @@ impl Entry<'_> {
 fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) -> Option<Risk> {
     let (stage, vector) = (source.stage.as_ref()?, &promotion.spec.vector);
     let name = format!("{}/{}", promotion.spec.source.landscape.as_ref()?, stage.name_any());
-    let version = split_vector(vector).map_or(&**vector, |(_, version)| version);
+    let version = consent::version_of(vector);
+    let failure = Ledger::of(&**stage).entry(vector).and_then(|entry| entry.failure.clone());
+    let is_held_as_failing =
+        promotion.value(&OFFER).and_then(|offer| offer.shown).is_some_and(|it| it.contains(FAILING));
     let statement = if has_withdrawn(stage, vector) {
         format!("promotion {} has {version}, which {name} has rolled back", promotion.name_any())
+    } else if let Some(failure) = failure.filter(|_| stage.spec.vector != *vector) {
+        format!("this vector was failing when {name} last had it: {}", failure.cause)
     } else {
         let ready = condition(&stage.status.as_ref()?.conditions, READY).filter(|_| stage.spec.vector == *vector);
-        let down = ready.filter(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str())?;
-        format!(
-            "this vector {} in {name} now: {}",
-            if down.status == "False" { "is down" } else { "cannot be seen" },
-            down.message
-        )
+        match ready.filter(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str()) {
+            Some(down) if down.status == "False" => format!("this vector is down in {name} now: {}", down.message),
+            Some(unknown) => format!("this vector cannot be seen in {name} now: {}", unknown.message),
+            None if is_held_as_failing => format!("this vector fails in {name} now"),
+            None => return None,
+        }
     };
     Some(Risk { statement, names: Vec::from_iter(is_through_git.then(|| version.into())), is_hotfix: false })
 }
@@ -175,11 +182,11 @@ fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option
 /// Adds a downgrade and a database's new version, so that an approval without a look still shows them (V41).
 #[cfg(feature = "git")]
 fn add_warnings(risks: &mut Vec<Risk>, promotion: &VectorPromotion, target: &Place, source: &Place) {
-    use crate::git::project::internal::{Placed, warnings_of_versions};
+    use crate::git::project::internal::{LandscapeStage, warnings_of_versions};
 
     let Some(stage) = target.stage.clone() else { return };
-    let source = source.stage.clone().map(|stage| Placed::new("", stage));
-    for statement in warnings_of_versions(&promotion.spec.vector, &Placed::new("", stage), source.as_ref()) {
+    let source = source.stage.clone().map(|stage| LandscapeStage::new("", stage));
+    for statement in warnings_of_versions(&promotion.spec.vector, &LandscapeStage::new("", stage), source.as_ref()) {
         if risks.iter().all(|risk| risk.statement != statement) {
             risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
         }

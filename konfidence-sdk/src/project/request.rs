@@ -21,6 +21,7 @@ pub struct Request {
     pub(super) comment: String,
     pub(super) reviewed: Option<String>,
     pub(super) accepted: Option<String>,
+    pub(super) consent: Vec<String>,
     pub(super) is_dry_run: bool,
     pub(super) is_unchanged: Arc<dyn Fn(&Snapshot) -> bool + Send + Sync>,
 }
@@ -55,6 +56,22 @@ impl Request {
         Self { accepted: Some(hash.into()), ..self }
     }
 
+    /// Has an approval consent to what [`ProjectError::ConsentRequired`](super::ProjectError::ConsentRequired) has named, such as
+    /// the loss of the hotfix `api=1.4.1`. The names are added to the stored comment, so that all users can read them.
+    pub fn consenting_to(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.consent.extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    /// Returns the comment of an approval, with its consent.
+    pub(super) fn comment_with_consent(&self) -> String {
+        match (&*self.comment, self.consent.join(" and ")) {
+            (comment, names) if names.is_empty() => comment.into(),
+            ("", names) => format!("consents to {names}"),
+            (comment, names) => format!("{comment} (consents to {names})"),
+        }
+    }
+
     /// With `true`, the operation returns what it would return, and writes nothing. The cluster's RBAC and admission are not asked.
     pub fn dry_run(self, is_dry_run: bool) -> Self {
         Self { is_dry_run, ..self }
@@ -69,7 +86,15 @@ impl Request {
 impl From<Author> for Request {
     fn from(author: Author) -> Self {
         let is_unchanged = Arc::new(|_: &Snapshot| true);
-        Self { author, comment: String::new(), reviewed: None, accepted: None, is_dry_run: false, is_unchanged }
+        Self {
+            author,
+            comment: String::new(),
+            reviewed: None,
+            accepted: None,
+            consent: Vec::new(),
+            is_dry_run: false,
+            is_unchanged,
+        }
     }
 }
 

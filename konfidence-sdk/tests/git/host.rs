@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures::executor::block_on;
 use konfidence_sdk::git::{
-    Commit, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState, Remote,
+    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, MemoryGit, PullRequest, PullRequestState,
+    Remote,
 };
 
 pub(crate) const URL: &str = "https://git.example/deploy";
@@ -36,6 +37,8 @@ pub(crate) struct State {
     pub(crate) cancellations: usize,
     pub(crate) comments: usize,
     pub(crate) last_branch: String,
+    /// Why a status was last closed.
+    pub(crate) last_reason: String,
     pub(crate) last_message: String,
     pub(crate) last_description: String,
     merged: BTreeSet<u64>,
@@ -89,6 +92,9 @@ impl Git for Host {
     }
     async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         self.answer()?.log(remote, from, to).await
+    }
+    async fn history(&self, remote: &Remote, request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
+        self.answer()?.history(remote, request).await
     }
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
         self.state().last_message.clone_from(&commit.message);
@@ -147,6 +153,10 @@ impl Git for Host {
     async fn cancel_auto_merge(&self, _: &Remote, _: &PullRequest) -> Result<(), GitError> {
         self.state().cancellations += 1;
         Ok(())
+    }
+    async fn show_closed_gates(&self, remote: &Remote, commit: &str, reason: &str) -> Result<(), GitError> {
+        self.state().last_reason = reason.into();
+        self.show_gates(remote, commit, false).await
     }
     async fn show_gates(&self, _: &Remote, commit: &str, are_open: bool) -> Result<(), GitError> {
         let mut state = self.state();

@@ -274,3 +274,18 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn v50_a_record_that_does_not_parse_is_kept_until_a_person_rebuilds_it() {
+    use konfidence_sdk::clock::Clock;
+    use konfidence_sdk::types::delivery::DeploymentTarget;
+
+    let world = World::new(&json!({}));
+    world.patch::<DeploymentTarget>(&json!({"status": {"git": r#"{"serial": "#}}));
+    world.promote("v2");
+    world.expect("v1", "v1", "rebuild the record from git with `konfidence resume stage/dev`");
+    assert_eq!(world.get::<DeploymentTarget>()["status"]["git"], r#"{"serial": "#);
+    world.annotate("drift-correction", Some(&world.clock.now().to_string()));
+    world.sync(&json!({}));
+    world.expect("v2", "v2", "");
+}

@@ -62,6 +62,10 @@ fn v24_a_draft_is_not_merged() {
     world.host.state().has_drafts = true;
     world.run(20);
     world.expect("v1", "v1", "is a draft");
+    let draft = world.host.open_request();
+    world.promote("v3");
+    world.run(20);
+    assert_eq!((world.host.open_request(), &*world.tag()), (draft, "v1"));
 }
 
 #[test]

@@ -133,3 +133,25 @@ fn v15_the_same_tag_of_another_component_confirms_nothing() {
     apply(object("web", "v2"));
     assert_eq!(world.active(), "v2,cart=v2");
 }
+
+#[test]
+fn v15_one_of_two_helm_releases_does_not_confirm_the_other() {
+    let field = |name: &str| json!({"component": "web", "file": FILE, "document": format!("HelmRelease/{name}"), "path": "spec.values.tag"});
+    let world = World::without_stage(
+        &json!({"observe": ["HelmRelease/shop/eu", "HelmRelease/shop/us"], "fields": [field("eu"), field("us")]}),
+    );
+    let object = |name: &str, tag: &str| json!({"kind": "HelmRelease", "metadata": {"namespace": "shop", "name": name}, "spec": {"values": {"tag": tag}}});
+    let apply = |mut object: Value| {
+        object["status"] = json!({"conditions": [{"type": "Ready", "status": "True", "observedGeneration": 1}]});
+        world.put::<HelmRelease>(object);
+        world.run(1);
+    };
+    world.host.git.commit("main", FILE, &format!("{}\n---\n{}", object("eu", "v1"), object("us", "v1")));
+    world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
+    [object("eu", "v1"), object("us", "v1")].into_iter().for_each(apply);
+    world.promote("v2");
+    apply(object("eu", "v2"));
+    assert!(world.active() == "v1" && world.conditions().contains("shop/us gets web v2"), "{}", world.conditions());
+    apply(object("us", "v2"));
+    assert_eq!(world.active(), "v2");
+}

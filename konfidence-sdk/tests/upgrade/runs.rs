@@ -44,6 +44,16 @@ fn u8_another_controller_owner_stays() {
 }
 
 #[test]
+fn u8_an_orphaned_run_gets_no_owner_from_a_stale_plan() {
+    let (shop, run) = rolling(json!([{"maxConcurrent": 1}]), "a1 a2");
+    shop.freeze("plan");
+    run.set("/metadata/ownerReferences", json!(null));
+    shop.plan().delete();
+    shop.try_pass().unwrap();
+    assert_eq!(run.at("/metadata/ownerReferences"), json!(null));
+}
+
+#[test]
 fn u8_u72_a_run_waits_for_its_plan() {
     let shop = bakery(json!([{}]), "a1");
     let plan = shop.plan().at("");

@@ -80,7 +80,7 @@ const GUARDS: &[Row] = {
         ("konfidence-sdk/application/src/deploy", &[Cluster, Simulations, SideBySide, Edits, Sequences, Clusters, Neighbours, Incidents]),
         ("konfidence-registry/src/git", &[Git]),
         ("konfidence-sdk/base", &[Forecast, Cluster]),
-        ("konfidence-sdk/git", &[Git]),
+        ("konfidence-sdk/git", &[Git, Searches, Simulations]),
         ("konfidence-sdk/impact", &[Forecast, Edits]),
         ("konfidence-sdk/application/src/services", &[Services]),
         ("konfidence-sdk/assembly", &[Commands, Simulations]),

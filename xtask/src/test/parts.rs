@@ -186,7 +186,9 @@ fn search(root: &Path) -> TaskResult {
     let run = |program: &str, arguments: &[&str]| succeed(Command::new(built.join(program)).args(arguments));
     run("worlds", &["--steps", "1000000"])?;
     run("worlds", &["--domain", "upgrade", "--steps", "500000"])?;
-    run("exhaustive", &[])
+    run("exhaustive", &[])?;
+    let git = ["test", "--profile=search", "--package=konfidence-sdk", "--features=sim", "--test=git", "--"];
+    succeed(program::cargo(root, &git).args(["--ignored", "--nocapture", "--test-threads=1", "search::long::"]))
 }
 
 /// Runs the fault tests at their full sizes.

@@ -59,6 +59,8 @@ pub(super) const PLACES: &[Row] = {
         row("konfidence-sdk-sim", "lib", "tests::triggers::", In(Simulations)),
         row("konfidence-sdk-sim", "lib", "tests::upgrade::invariants_hold", In(Simulations)),
         row("exhaustive", "statements", "", In(Searches)),
+        // The search through git covers the same rules.
+        row("konfidence-sdk", "git", "generated::apps::histories::", In(Simulations)),
         // The part `searches` builds these with optimizations.
         row("konfidence-sdk", "git", "search::long::", Elsewhere),
         // It writes the data of a release.

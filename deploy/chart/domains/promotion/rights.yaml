@@ -244,7 +244,7 @@ policies:
       when: >-
         ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back',
         'journal', 'outdated', 'recalled', 'returned', 'unproven', 'active-checks', 'activated', 'attended', 'taken-back',
-        'in-git', 'adoption', 'versions', 'passed']
+        'in-git', 'adoption', 'versions', 'passed', 'held', 'version-history']
         .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
     - action: retrying an aborted rollout
       needs: approve

@@ -74,6 +74,7 @@ fn summary(expansion: &Expansion<'_>, changes: &Changes, options: Options<'_>) -
     let removal = if options.prunes { "it removes" } else { "only --prune removes what the files no longer have:" };
     let deeds = [("it adds", some_of(&changes.new)), ("it changes", some_of(&changes.changed)), (removal, gone)];
     lines.extend(deeds.iter().filter(|(_, names)| !names.is_empty()).map(|(deed, names)| format!("{deed} {names}")));
+    lines.extend(changes.offered_again.iter().cloned());
     let branches: BTreeSet<_> =
         expansion.apps.environments.iter().map(|stage| (&stage.target.branch, &stage.target.url)).collect();
     for (branch, url) in branches {

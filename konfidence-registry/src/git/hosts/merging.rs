@@ -87,9 +87,14 @@ impl Host<'_> {
         Ok(())
     }
 
-    pub(in crate::git) async fn show_gates(&self, commit: &str, are_open: bool) -> Result<(), GitError> {
-        let (state, description) =
-            if are_open { ("success", "The gates are open") } else { ("pending", "A gate has closed") };
+    /// Sets the commit status. `closed` is the reason if the commit must not be merged.
+    pub(in crate::git) async fn show_gates(&self, commit: &str, closed: Option<&str>) -> Result<(), GitError> {
+        let (state, text) = closed.map_or(("success", "The gates are open"), |reason| ("pending", reason));
+        // GitHub refuses more than 140 characters, and any character of four bytes.
+        let mut description: String = text.chars().filter(|letter| letter.len_utf8() < 4).take(141).collect();
+        if description.chars().count() > 140 {
+            description = description.chars().take(139).chain(['…']).collect();
+        }
         let mut body = json!({"state": state, "context": "konfidence/gates", "description": description});
         if self.provider == Provider::GitLab {
             let pipeline = self.pipeline(commit).await?;

@@ -9,7 +9,7 @@ pub mod archive;
 pub mod calendar;
 #[cfg(feature = "registry")]
 pub mod deployers;
-pub mod doubts;
+pub mod eligibility;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
 mod ids;

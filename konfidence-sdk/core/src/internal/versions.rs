@@ -6,11 +6,13 @@ use std::fmt;
 use konfidence_types::Stage;
 use serde::{Deserialize, Serialize};
 
-use super::doubts::VERSIONS;
 use super::first_of;
 use super::marks::ledger::Ledger;
 use super::named::is_same_version;
 use crate::naming::fnv;
+
+/// Begins the name of a vector that has its versions in that name.
+pub const VERSIONS: &str = "git//versions:";
 
 /// Maximum number of components in the name of a release.
 const MAX_NAMED: usize = 3;

@@ -21,7 +21,7 @@ use crate::steps::{self, STYLE, Step, Write, confirm_deployment, confirm_stage};
 use crate::{Action, content};
 
 /// Maximum length of `vectorHistory`.
-const HISTORY: usize = 10;
+pub(super) const HISTORY: usize = 10;
 
 /// A route that has just been found programmed.
 enum Sighting {

@@ -6,6 +6,7 @@
 //! | `record` | whether anything may be written (R3, R79), and the return of a lost record (R69) |
 //! | `health` | whether the active vector can take requests (R97); it writes nothing itself |
 //! | `activation` | the end of activations that are committed, refused or superseded (R47, R49, R50) |
+//! | `overtaken` | the activation of a vector that git got before the Stage moved on (V21) |
 //! | `children`, `migration` | the creation of StageVersion, VectorDeployment and VectorActivation (R1, R5, R13, R15) |
 //! | `gateway`, `hosts` | the Gateway and the host names of the stage, and the move to others (R20, R21, R44, R100 to R104) |
 //! | `course`, `preflight` | the wanted route, and how far the candidate is (R14, R42, R68) |
@@ -32,6 +33,7 @@ mod health;
 mod hosts;
 mod kept;
 mod migration;
+mod overtaken;
 mod preflight;
 mod record;
 mod report;
@@ -147,6 +149,7 @@ impl<'a> Rules<'a> {
     fn advance(&mut self) -> Checked<bool> {
         Ok(self.restore_record()?
             || self.finish_activations()
+            || self.activate_overtaken()
             || self.retry_aborted()
             || self.create_children()?
             || self.update_record()

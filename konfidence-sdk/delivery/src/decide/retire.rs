@@ -99,7 +99,7 @@ impl<'a> Rules<'a> {
                     Kept::Drained => Kept::Surplus,
                     draining => draining,
                 },
-                _ if newer < KEPT_FOR_INSPECTION => Kept::ForInspection,
+                _ if newer < KEPT_FOR_INSPECTION || self.is_in_git(version) => Kept::ForInspection,
                 _ => Kept::Surplus,
             };
             (version, kept)

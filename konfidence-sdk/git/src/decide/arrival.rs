@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit};
-use kube::ResourceExt;
 
+use super::forms;
 use super::release::link_to;
 use crate::exchange::Answer;
 use crate::load::View;
@@ -25,7 +25,12 @@ pub(super) fn of(view: &View, answer: &Answer) -> Option<Arrival> {
     let mut config: BTreeSet<_> = origin.edited.as_ref()?.iter().collect();
     for logged in &origin.log {
         let is_origin = logged.id == origin.commit.id;
-        config.extend(logged.files.iter().filter(|file| is_of_stage(view, file) && is_of_app(view, file, is_origin)));
+        config.extend(
+            logged
+                .files
+                .iter()
+                .filter(|file| is_of_stage(view, file) && forms::of(view).may_configure(view, file, is_origin)),
+        );
     }
     let others = origin
         .log
@@ -60,27 +65,10 @@ fn is_of_stage(view: &View, file: &str) -> bool {
     own.fields.iter().all(|field| field.file != file) && (is_beside || is_named || others.next().is_none())
 }
 
-/// Returns whether `file` may configure this app. One that names no app counts only in the commit of the version.
-fn is_of_app(view: &View, file: &str, is_in_same_commit: bool) -> bool {
-    if view.app.is_none() {
-        return true;
-    }
-    let app = view.stage.name_any();
-    // The first part of a field's path that has the app's name has that of another app in that app's files.
-    let homes = view.target.fields.iter().filter_map(|field| {
-        let parts: Vec<_> = field.file.split('/').collect();
-        let place = parts.iter().position(|part| has_word(part, &app))?;
-        Some(format!("{}/**", parts[..=place].join("/").replace(&app, crate::glob::APP)))
-    });
-    let path = format!("{file}/");
-    let owners: Vec<_> = homes.filter_map(|pattern| crate::glob::find(&pattern, &path)?.app).collect();
-    if owners.is_empty() { is_in_same_commit || has_word(file, &app) } else { owners.contains(&&*app) }
-}
-
 fn is_below(file: &str, folder: &str) -> bool {
     file.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
 }
 
-fn has_word(path: &str, word: &str) -> bool {
+pub(super) fn has_word(path: &str, word: &str) -> bool {
     format!("-{}-", path.replace(['/', '.', '_'], "-")).contains(&format!("-{word}-"))
 }

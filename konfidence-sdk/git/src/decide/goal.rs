@@ -1,18 +1,18 @@
-//! Which vector git is to have: the wanted one behind open gates, or the active one after a failure (V6, V17, V21).
+//! Which vector git is to have: the wanted one if it may enter the stage, or the active one after a failure (V6, V17, V21).
 
-use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
-use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, WaitingForPolicy};
+use konfidence_sdk_core::internal::eligibility::{Candidate, Effect, Objection};
+use konfidence_sdk_core::internal::marks::{ALLOWANCE, Marked};
+use konfidence_types::deployer::DeployerReason::InvalidVector;
 
-use super::{Obstacle, guards};
+use super::{Obstacle, eligibility, guards};
 use crate::fault::Fault;
 use crate::fields::{self, Values};
-use crate::load::{Placed, View};
+use crate::load::{StageVector, View};
 use crate::record::{Aborted, Phase, Record};
 
 /// A vector that git is to have.
 pub(super) struct Goal<'a> {
-    pub(super) placed: &'a Placed,
+    pub(super) stage_vector: &'a StageVector,
     pub(super) values: Values,
     pub(super) cause: Cause,
 }
@@ -28,40 +28,84 @@ pub(super) enum Cause {
     Failure,
 }
 
-pub(super) fn are_gates_open(view: &View, id: &str, now: Timestamp) -> bool {
-    Allowance::lets_begin(&*view.stage, id, now) || view.is_active(id)
-}
-
 /// Returns whether git goes back to an earlier vector with the release of `id`.
 pub(super) fn goes_back(view: &View, id: &str) -> bool {
     view.is_active(id) || view.is_rollback()
 }
 
 /// Returns the values of a vector. `None`: it has not been read yet.
-pub(super) fn values_of(view: &View, record: &Record, placed: &Placed) -> Option<Result<Values, Fault>> {
-    let mut values = fields::render(&view.target.fields, record.versions.get(&placed.vector)?);
+pub(super) fn values_of(view: &View, record: &Record, stage_vector: &StageVector) -> Option<Result<Values, Fault>> {
+    let mut values = fields::render(&view.target.fields, record.versions.get(&stage_vector.vector)?);
     if let Ok(values) = &mut values
-        && goes_back(view, &placed.id)
+        && goes_back(view, &stage_vector.id)
     {
         fields::complete(&view.target.fields, values, &record.unversioned);
     }
     Some(values)
 }
 
-/// Returns the goal, or `None` if git stays as it is, and why that is not the wanted vector.
-pub(super) fn goal<'a>(view: &'a View, record: &Record, now: Timestamp) -> (Option<Goal<'a>>, Option<Obstacle>) {
+/// Returns the goal, or `None` if git stays as it is, and why the wanted vector is not on its way.
+///
+/// `objections` are those to the wanted vector, about which `candidate` has the facts.
+pub(super) fn goal<'a>(
+    view: &'a View,
+    record: &Record,
+    candidate: Option<&Candidate>,
+    objections: &[Objection],
+) -> (Option<Goal<'a>>, Option<Obstacle>) {
     let revert = revert(view, record);
-    let wanted = match wanted(view, record, now) {
+    let wanted = match wanted(view, record) {
         Ok(Some(wanted)) => wanted,
         Ok(None) => return (revert, None),
         Err(obstacle) => return (revert, Some(obstacle)),
     };
+    let pending = record.pending.as_ref();
+    let is_proposed = pending.is_some_and(|it| it.number.is_some() && it.release.id == view.wanted.id);
+    let mut obstacle = candidate.and_then(|it| eligibility::verdict(view, it, objections)).map(Obstacle::Wanted);
+    let effect = objections.first().map(|first| first.effect);
+    if let Some(reason) = candidate.and_then(|_| reason_to_abort(view, objections, is_proposed)) {
+        // Close the pull request before aborting: someone may merge it first, and a merged version must stay (V32).
+        let waits = pending.is_some() && effect == Some(Effect::Withdrawn);
+        return (revert, if waits { obstacle } else { Some(Obstacle::Abort(reason)) });
+    }
+    match effect {
+        None => {}
+        // An open pull request stays while the cause may end by itself, and its status says so (V12).
+        Some(Effect::WaitsForGates | Effect::WaitsForCluster) if is_proposed => obstacle = None,
+        Some(Effect::Held) if is_proposed => {}
+        Some(_) => return (revert, obstacle),
+    }
+    let (goal, failure) = after_failure(view, record, wanted, revert);
+    (goal, failure.or(obstacle))
+}
+
+/// Returns why a vector that git does not have yet can never be committed.
+fn reason_to_abort(view: &View, objections: &[Objection], is_proposed: bool) -> Option<String> {
+    if let Some(withdrawal) = objections.first().filter(|first| first.effect == Effect::Withdrawn) {
+        return Some(withdrawal.text.clone());
+    }
+    if let Some(rejection) = view.source.rejected.as_ref().and_then(|offer| offer.status.as_ref()?.rejection.as_ref()) {
+        return Some(format!("{} has rejected it: {}", rejection.rejected_by, rejection.reason));
+    }
+    let allowance = view.stage.value(&ALLOWANCE).filter(|allowance| allowance.activation == view.wanted.id);
+    (objections.is_empty() && !is_proposed && allowance.is_some_and(|allowance| allowance.withholds)).then(|| {
+        "a step of the policy has less than all traffic, which a commit cannot give; set its traffic to 100".into()
+    })
+}
+
+/// Chooses between the `wanted` vector and the `revert`, if the vector in git has failed while the wanted one waited (V21).
+fn after_failure<'a>(
+    view: &View,
+    record: &Record,
+    wanted: Goal<'a>,
+    revert: Option<Goal<'a>>,
+) -> (Option<Goal<'a>>, Option<Obstacle>) {
     let Some((failed, Phase::Overtaken { reason, successor })) = record.committed.as_ref().map(|it| (it, &it.phase))
     else {
         return (Some(wanted), None);
     };
     let replaced = fields::differing_components(&view.target.fields, &failed.values, &wanted.values);
-    let is_successor = *successor == wanted.placed.id;
+    let is_successor = *successor == wanted.stage_vector.id;
     if is_successor && !failed.changed.is_empty() && failed.changed.is_disjoint(&replaced) {
         return (
             revert,
@@ -77,63 +121,36 @@ pub(super) fn goal<'a>(view: &'a View, record: &Record, now: Timestamp) -> (Opti
     }
 }
 
-fn wanted<'a>(view: &'a View, record: &Record, now: Timestamp) -> Result<Option<Goal<'a>>, Obstacle> {
-    let placed = &view.wanted;
-    let Some(values) = values_of(view, record, placed).filter(|_| view.abort().is_none()) else { return Ok(None) };
+fn wanted<'a>(view: &'a View, record: &Record) -> Result<Option<Goal<'a>>, Obstacle> {
+    let stage_vector = &view.wanted;
+    if view.abort().is_some() {
+        return Ok(None);
+    }
+    let Some(values) = values_of(view, record, stage_vector) else { return Ok(None) };
+    let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why.into())))?;
+    // After an abort, a Stage may be given its active vector again. That is still the revert of what has failed (G52).
+    let failure = record.committed.as_ref().and_then(|release| release.phase.failure());
     let cause = if view.is_recall() {
         Cause::Failure
     } else if view.is_asked_for_by_hand() {
         Cause::Person
+    } else if view.is_active(&stage_vector.id) && failure == Some(Aborted::Automatically) {
+        Cause::Failure
     } else {
         Cause::Flow
     };
-    let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why.into())))?;
-    // An open pull request stays during a freeze, and its status says so (V12).
-    let proposed = record.pending.as_ref().filter(|pending| pending.number.is_some()).map(|pending| &pending.release);
-    let has_begun =
-        view.is_adoption() || proposed.into_iter().chain(&record.committed).any(|release| release.id == placed.id);
-    if view.is_active(&placed.id) {
-        // After an abort, a Stage may be given its active vector again. That is still the revert of what has failed (G52).
-        let failure = record.committed.as_ref().and_then(|release| release.phase.failure());
-        let cause =
-            if failure == Some(Aborted::Automatically) && cause == Cause::Flow { Cause::Failure } else { cause };
-        return Ok(Some(Goal { placed, values, cause }));
-    }
-    let is_committed = view.is_adoption() || record.committed.as_ref().is_some_and(|release| release.id == placed.id);
-    if let Some(app) = view
-        .app
-        .as_ref()
-        .filter(|app| cause == Cause::Flow && !is_committed && app.source.has_withdrawn(&placed.vector))
-    {
-        // A merge may win against the closing, and then stays. So the abort comes last (V32).
-        let reason = format!("{} has gone back from this vector", app.source_name);
-        return Err(if record.pending.is_some() {
-            Obstacle::Wanted((Deploying, reason))
-        } else {
-            Obstacle::Abort(reason)
-        });
-    }
-    if !has_begun && !are_gates_open(view, &placed.id, now) {
-        let message = "the vector waits for the policies of the Stage; `konfidence status` shows their gates";
-        return Err(Obstacle::Wanted((WaitingForPolicy, message.into())));
-    }
-    if !has_begun && view.stage.value(&ALLOWANCE).is_some_and(|it| it.withholds && it.activation == placed.id) {
-        let reason =
-            "a step of the policy has less than all traffic, which a commit cannot give; set its traffic to 100";
-        return Err(Obstacle::Abort(reason.into()));
-    }
-    Ok(Some(Goal { placed, values, cause }))
+    Ok(Some(Goal { stage_vector, values, cause }))
 }
 
 /// Returns the active vector, unless git has a newer one that has not failed.
 fn revert<'a>(view: &'a View, record: &Record) -> Option<Goal<'a>> {
-    let placed = view.active.as_ref()?;
-    let values = values_of(view, record, placed)?.ok()?;
-    let cause = match record.committed.as_ref().filter(|release| release.id != placed.id) {
+    let stage_vector = view.active.as_ref()?;
+    let values = values_of(view, record, stage_vector)?.ok()?;
+    let cause = match record.committed.as_ref().filter(|release| release.id != stage_vector.id) {
         None => Cause::Flow,
         Some(newer) if newer.phase.failure()? == Aborted::ByPerson => Cause::Person,
         Some(newer) if newer.is_adopted => return None,
         Some(_) => Cause::Failure,
     };
-    Some(Goal { placed, values, cause })
+    Some(Goal { stage_vector, values, cause })
 }

@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
+use konfidence_sdk_core::internal::eligibility::{Histories, Origin};
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
 use kube::core::ApiResource;
 use serde_json::{Value, json};
 
-use super::{INTERVAL, confirmed, goal, release};
+use super::{INTERVAL, confirmed, eligibility, forms, release};
 use crate::domain::Nudge;
 use crate::exchange::{Answer, Exchange, Question};
 use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::kinds::{Application, HelmRelease};
 use crate::observe::{Kind, Observed, argocd, condition};
-use crate::record::{Pending, Phase, Record, Release};
-use crate::{Action, Effect, GitReleases, GitStore, Remote};
+use crate::record::{Phase, Record, Release};
+use crate::{Action, Effect, GitReleases, GitStore, Remote, fields};
 
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(1), INTERVAL);
 /// How often an open pull request is read.
@@ -27,22 +27,24 @@ const PULL_REQUEST_INTERVAL: SignedDuration = SignedDuration::from_secs(15);
 
 pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question {
     let record = &view.record;
+    let proposed = record.pending.as_ref().filter(|pending| pending.release.phase == Phase::Proposing);
+    let candidate = proposed.map(|pending| eligibility::proposed(view, record, pending, now));
+    // The recorded histories may be a poll behind. So git is read for the earlier stages once nothing else is in the way.
+    let needs_histories = match (&candidate, &record.pending) {
+        (Some(candidate), _) => candidate.consent.origin != Origin::Return,
+        (None, Some(_)) => false,
+        (None, None) => eligibility::wanted(view, record, now).is_some_and(|wanted| {
+            wanted.consent.origin != Origin::Return && eligibility::check(view, &wanted, None).is_empty()
+        }),
+    };
     Question {
         remote: remote.clone(),
         target: view.target.clone(),
         serial: record.serial,
         pending: record.pending.clone(),
-        wanted: view.app.as_ref().and(record.pending.as_ref()).map(|_| view.wanted.id.clone()),
-        are_gates_open: record.pending.as_ref().is_none_or(|Pending { release, .. }| {
-            // The allowance is about the newer vector that waits behind this pull request.
-            let id = if view.app.is_some() && !view.is_active(&release.id) && (release.is_amended || release.goes_back)
-            {
-                &view.wanted.id
-            } else {
-                &release.id
-            };
-            goal::are_gates_open(view, id, now) && (release.goes_back || view.loss().is_none())
-        }),
+        wanted: record.pending.as_ref().map(|_| view.wanted.id.clone()),
+        candidate,
+        earlier: if needs_histories { view.source.branches.clone() } else { Vec::new() },
     }
 }
 
@@ -66,40 +68,63 @@ fn revisions(view: &View) -> BTreeSet<String> {
     others.map(str::to_owned).collect()
 }
 
+/// Returns when `question` is asked next, and how old a head may be that answers it. `None`: an exchange runs.
+fn schedule(
+    view: &View,
+    question: &Question,
+    revisions: &BTreeSet<String>,
+    needs_log: bool,
+    now: Timestamp,
+) -> Option<(Timestamp, Duration)> {
+    let form = forms::of(view);
+    let Some((last, attempt)) = &view.exchange else { return Some((now, Duration::ZERO)) };
+    // Its end wakes the Stage. Cancelling it could leave a pull request that opens after the search for it.
+    if attempt.is_running() {
+        return None;
+    }
+    let interval = if question.pending.is_some() { PULL_REQUEST_INTERVAL } else { INTERVAL };
+    let retry = attempt.retry_at(RETRIES, now);
+    let lacks_log = needs_log && last.history_since.is_none();
+    let max_age = if lacks_log { Duration::ZERO } else { form.shared_head_age(interval, retry.is_some()) };
+    if last.question == *question {
+        let is_complete = revisions.is_subset(&last.revisions) && !lacks_log;
+        let poll = if is_complete { form.next_poll(attempt.ended(now), interval) } else { now };
+        return Some((retry.unwrap_or(poll), max_age));
+    }
+    // A push fails unless its parent is still the head, so the histories of its own branch need no new fetch.
+    let is_leased =
+        !view.target.pull_request && question.earlier.iter().all(|earlier| earlier.remote == question.remote);
+    let differs_in_histories = Question { earlier: question.earlier.clone(), ..last.question.clone() } == *question;
+    Some((now, if is_leased && differs_in_histories { max_age } else { Duration::ZERO }))
+}
+
 pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Timestamp, plan: &mut Plan<GitReleases>) {
     let troubled = view.record.committed.as_ref().filter(|_| is_troubled);
-    let mut exchange = Exchange {
-        revisions: revisions(view),
-        history_since: troubled.and_then(|release| release.baseline.revision.clone()),
+    let history_since = troubled.and_then(|release| release.baseline.revision.clone());
+    let revisions = revisions(view);
+    let Some((due, max_age)) = schedule(view, &question, &revisions, history_since.is_some(), now) else { return };
+    if now < due {
+        return plan.wake_at(due);
+    }
+    let mut recorded = Histories { own: view.history(), ..Histories::default() };
+    if question.candidate.is_some() || !question.earlier.is_empty() {
+        recorded = eligibility::recorded_histories(view);
+    }
+    let may_read_more = recorded.own.is_cut && !recorded.own.is_deep;
+    let same_branch = view.source.branches.iter().filter(|earlier| earlier.remote == question.remote);
+    let exchange = Exchange {
+        revisions,
+        history_since,
         baseline: question.pending.as_ref().map(|_| release::baseline(view, &view.record, now)),
-        last: None,
+        // After a failure, it is not known which status the head of a pull request has.
+        last: view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.clone().ok()),
         known: view.record.committed.as_ref().map(|it| (it.commit.clone(), it.values.clone())),
-        max_age: Duration::ZERO,
+        needed: if may_read_more { forms::of(view).needed_versions(view) } else { Vec::new() },
+        depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
+        recorded,
+        max_age,
         question,
     };
-    let interval = if exchange.question.pending.is_some() { PULL_REQUEST_INTERVAL } else { INTERVAL };
-    if let Some((last, attempt)) = &view.exchange {
-        // Its end wakes the Stage. Cancelling it could leave a pull request that opens after the search for it.
-        if attempt.is_running() {
-            return;
-        }
-        // After a failure, it is not known which status the head has.
-        exchange.last = attempt.latest().and_then(|answer| answer.clone().ok());
-        if last.question == exchange.question {
-            let retry = attempt.retry_at(RETRIES, now);
-            let lacks_history = exchange.history_since.is_some() && last.history_since.is_none();
-            let is_complete = exchange.revisions.is_subset(&last.revisions) && !lacks_history;
-            let ended = attempt.ended(now);
-            let poll = view.app.as_ref().map_or(after(ended, interval), |app| app.next_round(ended));
-            let due = retry.unwrap_or(if is_complete { poll } else { now });
-            if now < due {
-                return plan.wake_at(due);
-            }
-            if (retry.is_none() || view.app.is_some()) && !lacks_history {
-                exchange.max_age = view.app.as_ref().map_or(interval, |app| app.interval * 3 / 4).unsigned_abs();
-            }
-        }
-    }
     let is_write = exchange.question.pending.is_some() && exchange.resting_proposal().is_none();
     let step = Step::effect(Action::Exchange, Effect::Exchange(Key::of(&*view.stage), Box::new(exchange))).continuing();
     plan.steps.extend(if is_write { confirmed(view, vec![step]) } else { vec![step] });
@@ -129,7 +154,7 @@ pub(super) fn stuck_objects<'a>(view: &'a View, release: &'a Release) -> impl It
 fn is_superseded(view: &View, release: &Release, commit: &str) -> bool {
     let answer = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.as_ref().ok());
     let values = answer.and_then(|answer| answer.earlier.get(commit));
-    values.is_some_and(|values| !crate::fields::differing(&view.target.fields, values, &release.values).is_empty())
+    values.is_some_and(|values| !fields::differing(&view.target.fields, values, &release.values).is_empty())
 }
 
 /// Asks each Application for a refresh. By itself, Argo CD reads git every three minutes.
@@ -167,7 +192,7 @@ fn nudge<K: Object>(view: &View, observed: &Observed, object: &K, mut merge: Val
 where
     dyn GitStore: ObjectStore<K>,
 {
-    if let Some(kubeconfig) = view.app.as_ref().and_then(|app| app.kubeconfigs.get(&observed.name.cluster)) {
+    if let Some(kubeconfig) = forms::of(view).kubeconfig(&observed.name.cluster) {
         merge["metadata"]["namespace"] = json!(object.meta().namespace);
         merge["metadata"]["name"] = json!(object.meta().name);
         merge["metadata"]["resourceVersion"] = json!(object.meta().resource_version);

@@ -1,28 +1,52 @@
-//! The copy of the record that a Stage shows to people (V40, V41).
+//! The copy of the record that a Stage shows to people and to other domains (V40, V41).
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::ledger::{Entry, LEDGER, Ledger};
-use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
+use konfidence_sdk_core::internal::marks::holds::{HELD, Hold};
+use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger};
+use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
+use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
 use super::watching::Watch;
+use super::{eligibility, forms};
 use crate::load::View;
-use crate::load::apps::App;
 use crate::observe::image_name;
 use crate::record::Record;
 use crate::versions::vector_of;
 use crate::{Action, GitReleases, fields};
 
-/// Returns the write of the ledger, unless the Stage has that already.
-pub(super) fn write(view: &View, watch: Option<&Watch>, now: Timestamp) -> Option<Step<GitReleases>> {
-    let ledger = updated(view, &view.record, watch, now).filter(|ledger| *ledger != Ledger::of(&*view.stage))?;
-    Some(Step::write(Action::NoteGit, Write::edit(&*view.stage, |stage| stage.put(&LEDGER, Some(&ledger)))))
+/// Returns the write of the ledger, the history and the `hold`, unless the Stage has those already.
+///
+/// The flag says that it has to precede the vector's report. Once that is active, the next stage looks for its pods here (V49).
+pub(super) fn write(
+    view: &View,
+    watch: Option<&Watch>,
+    hold: Option<&Hold>,
+    now: Timestamp,
+) -> (Option<Step<GitReleases>>, bool) {
+    let stage = &*view.stage;
+    let stored = Ledger::of(stage);
+    let ledger = updated(view, &view.record, watch, now).filter(|ledger| *ledger != stored);
+    let history =
+        eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
+    if ledger.is_none() && history.is_none() && stage.value(&HELD).as_ref() == hold {
+        return (None, false);
+    }
+    let is_urgent = ledger.as_ref().and_then(|ledger| ledger.entries.first()).is_some_and(|entry| {
+        !entry.without_pods.is_empty() && stored.entry(&entry.vector).is_none_or(|old| old.without_pods.is_empty())
+    });
+    let write = Write::edit(stage, |stage| {
+        ledger.inspect(|ledger| stage.put(&LEDGER, Some(ledger)));
+        history.inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
+        stage.put(&HELD, hold);
+    });
+    (Some(Step::write(Action::NoteGit, write)), is_urgent)
 }
 
 /// Returns the ledger that follows from `record`. `None`: git has no readable versions.
@@ -40,13 +64,13 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
         // A revert brings a vector back, and must not hide the configuration with which that has first come.
         entry.arrival = entry.arrival.or(committed.arrival.clone());
     }
-    if let Some(watch) = watch {
-        entry.failing = watch.is_failing.then(|| failing_components(view, now));
+    if let Some((watch, is_failing)) = watch.and_then(|watch| Some((watch, watch.is_failing?))) {
+        entry.failing = is_failing.then(|| failing_components(view, now));
+        let new = |cause: &String| Failure { since: to_the_second(now), cause: cause.clone() };
+        entry.failure = watch.own_failure.as_ref().map(|cause| entry.failure.take().unwrap_or_else(|| new(cause)));
+        entry.without_pods.clone_from(&committed.without_pods);
     }
     entry.active = None;
-    if let Some(app) = view.app.as_ref().filter(|app| app.in_git.present() == Some(&entry.vector)) {
-        entry.hotfixes = hotfixes_of_app(app, &entry.hotfixes);
-    }
     note_end_of_active(view, &mut ledger, now);
     ledger.in_git =
         Some(Versions::from_iter(&in_git)).filter(|own| Versions::in_name(&entry.vector).as_ref() != Some(own));
@@ -54,13 +78,7 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
 
     let assembled = record.versions.iter().filter(|(vector, _)| Versions::in_name(vector).is_none());
     ledger.assembled.extend(assembled.map(|(vector, versions)| (vector.clone(), Versions::from_iter(versions))));
-    ledger.hotfixes = match &view.app {
-        Some(_) => ledger.entries[0].hotfixes.clone(),
-        None => fields::differing_components(all, &committed.values, values)
-            .into_iter()
-            .chain(record.hotfixes.keys().cloned())
-            .collect(),
-    };
+    ledger.hotfixes = forms::of(view).hotfixes(view, record, &mut ledger);
     let databases = all.iter().filter(|field| !fields::is_chart(field) && !record.charts.contains(&field.component));
     let databases = databases.filter(|field| ImageRef::parse(image_of(field)).known().is_some());
     ledger.databases = databases.map(|field| (field.component.clone(), image_of(field).into())).collect();
@@ -90,22 +108,4 @@ fn failing_components(view: &View, now: Timestamp) -> BTreeSet<String> {
     let images: BTreeSet<_> = workloads.flat_map(|workload| &workload.images).map(|image| image_name(image)).collect();
     let failing = view.target.fields.iter().filter(|field| images.contains(image_name(image_of(field))));
     failing.map(|field| field.component.clone()).collect()
-}
-
-/// Returns the components that people have changed since the last promotion, to versions that the source has never had.
-fn hotfixes_of_app(app: &App, earlier: &BTreeSet<String>) -> BTreeSet<String> {
-    let trail = &app.in_git.trail;
-    let promoted = trail.iter().find(|entry| !(entry.is_adopted && entry.has_skipped_gates));
-    let [before, present] = [promoted, trail.first()]
-        .map(|entry| entry.and_then(|entry| Versions::in_name(&entry.vector)).unwrap_or_default());
-    let is_from_source = |name: &str| {
-        let mut known = app.source.trail.iter().filter_map(|entry| Versions::in_name(&entry.vector));
-        known.any(|versions| versions.get(name) == present.get(name))
-    };
-    committed_changes(&before, &present)
-        .into_iter()
-        .map(|change| change.component)
-        .chain(earlier.iter().cloned())
-        .filter(|name| !is_from_source(name))
-        .collect()
 }

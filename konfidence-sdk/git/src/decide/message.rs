@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::fields;
 use crate::load::View;
 use crate::record::{Phase, Record, Release};
-use crate::review::{Placed, review, without_references};
+use crate::review::{LandscapeStage, review, without_references};
 
 const TITLE: &str = "{stage}: {action} {versions}";
 /// Begins the line that marks a commit as a release.
@@ -51,7 +51,10 @@ pub(super) fn description(view: &View, record: &Record, release: &Release, now: 
         return None;
     }
     let place = |landscape: &str, stage: &DeliveredStage| {
-        Some(Placed::new(landscape, serde_json::from_value::<konfidence_types::Stage>(json!(stage)).ok()?.into()))
+        Some(LandscapeStage::new(
+            landscape,
+            serde_json::from_value::<konfidence_types::Stage>(json!(stage)).ok()?.into(),
+        ))
     };
     let mut target = place(view.name().split('/').next()?, &view.stage)?;
     target.ledger = super::ledger::updated(view, record, None, now)?;

@@ -1,9 +1,8 @@
-//! What a new release begins with: its changes, its baseline, and the hotfixes that it adopts (V14, V22).
+//! What a new release begins with: its changes and its baseline (V14).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::named::is_same_version;
 
 use super::goal::{self, Goal};
 use crate::exchange::Answer;
@@ -11,10 +10,7 @@ use crate::fields::{self, Values};
 use crate::load::View;
 use crate::observe::workloads::{Progress, Workload};
 use crate::observe::{Kind, Observed};
-use crate::record::{Baseline, Health, Hotfix, Phase, Record, Release};
-
-/// Maximum number of versions that a hotfix takes over from the hotfix before it.
-const MAX_REPLACED: usize = 32;
+use crate::record::{Baseline, Health, Phase, Record, Release};
 
 /// Returns the release that git has, unless that is the active vector and has been seen to run.
 fn unfinished<'a>(view: &View, record: &'a Record) -> Option<&'a Release> {
@@ -50,7 +46,7 @@ pub(super) fn baseline(view: &View, record: &Record, now: Timestamp) -> Baseline
     baseline
 }
 
-fn keep_only_troubles_of(baseline: &mut Baseline, earlier: &Baseline) {
+pub(super) fn keep_only_troubles_of(baseline: &mut Baseline, earlier: &Baseline) {
     baseline.unhealthy.retain(|workload| earlier.unhealthy.contains(workload));
     baseline.proven_templates.retain(|template| earlier.proven_templates.contains(template));
     for (name, before) in &mut baseline.objects {
@@ -86,19 +82,22 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
     for seen_in in seen_by_cluster.values_mut() {
         seen_in.retain(|name, _| !changed.contains(name));
     }
+    let mut without_pods = last.map(|last| last.without_pods.clone()).unwrap_or_default();
+    without_pods.retain(|name| !changed.contains(name));
     let mut baseline = baseline(view, record, now);
     baseline.revision.get_or_insert_with(|| answer.head.clone());
     Release {
-        id: goal.placed.id.clone(),
-        vector: goal.placed.vector.clone(),
+        id: goal.stage_vector.id.clone(),
+        vector: goal.stage_vector.vector.clone(),
         replaced: answer.values.clone(),
-        goes_back: goal::goes_back(view, &goal.placed.id),
+        goes_back: goal::goes_back(view, &goal.stage_vector.id),
         values,
         changed,
         required,
         baseline,
         seen_in,
         seen_by_cluster,
+        without_pods,
         ..Release::default()
     }
 }
@@ -114,42 +113,4 @@ pub(crate) fn note_on_return(record: &Record) -> Option<String> {
 
 pub(super) fn link_to(view: &View, commit: &str) -> String {
     format!("{}/commit/{commit}", view.target.url.trim_end_matches('/').trim_end_matches(".git"))
-}
-
-/// Makes `release` the adoption of another writer's values, and returns its hotfixes. `expected` is what git had before those.
-pub(super) fn adopt(
-    view: &View,
-    record: &Record,
-    release: &mut Release,
-    expected: &Values,
-) -> BTreeMap<String, Hotfix> {
-    release.replaced.clone_from(expected);
-    // The cluster may have got the values long ago, so any attempt counts, and no trouble from since then is an excuse.
-    release.baseline.objects.values_mut().for_each(|before| before.attempt.clear());
-    if let Some(last) = &record.committed {
-        keep_only_troubles_of(&mut release.baseline, &last.baseline);
-    }
-    let all = &view.target.fields;
-    let vectors = view.active.iter().map(|active| &active.vector).chain(&view.source_vector);
-    let earlier: Vec<_> = vectors.filter_map(|vector| record.versions.get(vector)).collect();
-    let names = fields::differing_components(all, expected, &release.values).into_iter();
-    let hotfixes = names.filter(|_| !view.is_active(&release.id)).filter_map(|name| {
-        let version = fields::version_of(all, &name, &release.values)?.to_string();
-        let first = record.hotfixes.get(&name).map(|first| &first.replaces);
-        let mut replaces: BTreeSet<_> = first.into_iter().flatten().take(MAX_REPLACED).cloned().collect();
-        replaces.extend(fields::version_of(all, &name, expected).map(|version| version.to_string()));
-        replaces.extend(earlier.iter().filter_map(|versions| Some(versions.get(&name)?.to_string())));
-        replaces.retain(|other| !is_same_version(other, &version));
-        Some((name, Hotfix { version, replaces }))
-    });
-    hotfixes.collect()
-}
-
-/// Forgets each hotfix that the active vector has replaced.
-pub(super) fn forget_hotfixes(view: &View, record: &mut Record) {
-    let Some(active) = record.committed.as_ref().filter(|release| view.is_active(&release.id)) else { return };
-    record.hotfixes.retain(|name, hotfix| {
-        let version = fields::version_of(&view.target.fields, name, &active.values);
-        version.is_some_and(|version| is_same_version(&version.to_string(), &hotfix.version))
-    });
 }

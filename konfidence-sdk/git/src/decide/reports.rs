@@ -1,32 +1,25 @@
 //! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
 use jiff::Timestamp;
-use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
-use konfidence_sdk_core::internal::versions::alias;
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, VECTOR_DEPLOYED};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{
-    ChangedInGit, ClusterUnreachable, Deploying, DeploymentStalled, GitFailed, InvalidLandscape, InvalidVector,
+    ChangedInGit, ClusterUnreachable, Deploying, DeploymentStalled, GitFailed, Held, InvalidLandscape, InvalidVector,
     Replaced, ReturnFailed, Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
 };
 use konfidence_types::git::{COMMIT, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
 
 use super::watching::Watch;
-use super::{Obstacle, confirmed};
-use crate::fault::Fault;
+use super::{Obstacle, confirmed, forms};
 use crate::load::View;
 use crate::observe::{Observed, Sight};
-use crate::record::{Aborted, Phase};
-use crate::versions::vector_of;
-use crate::{Action, GitReleases, fields};
-
-/// Maximum length of a vector that a command names in full.
-const MAX_TYPED: usize = 48;
+use crate::record::{Aborted, Pending, Phase};
+use crate::{Action, GitReleases};
 
 /// What a decision has found, beside a record that it has not changed.
 struct Findings<'a> {
@@ -76,48 +69,27 @@ impl Findings<'_> {
             .find_map(|it| if let Obstacle::Write(verdict) = it { Some(verdict.clone()) } else { None })
     }
 
-    /// Describes another writer's values, with the two commands that go on from there.
+    /// Describes another writer's values, unless a person has decided to overwrite them and something else is in the way.
     fn edit(&self) -> Option<Verdict> {
         let view = self.view;
-        let edit = view.record.edit.as_ref().filter(|_| view.record.pending.is_none() && view.app.is_none())?;
-        if view.is_resumed_since(edit.resumed.as_ref()) && self.obstacle().is_some() {
-            return None;
-        }
-        let stage = view.stage.name_any();
-        let flow =
-            view.promotion.as_ref().map_or(format!("to-{stage}"), |it| it.spec.vector_promotion_config_name.clone());
-        let keep = fields::versions(&view.target.fields, &edit.values).map_or_else(String::from, |versions| {
-            let vector = vector_of(&versions);
-            format!(
-                "keep that with `konfidence promote {flow} {}`",
-                if vector.len() > MAX_TYPED { alias(&vector) } else { vector }
-            )
-        });
-        let overwrite = format!("overwrite it with `konfidence resume stage/{stage}`");
-        Some((ChangedInGit, format!("another writer has changed a version in git; {keep}, or {overwrite}")))
+        let is_resumed = view.is_resumed_since(view.record.edit.as_ref()?.resumed.as_ref());
+        if is_resumed && self.obstacle().is_some() { None } else { forms::of(view).describe_edit(view) }
     }
 
     fn verdict(&self, id: &str) -> Verdict {
         let view = self.view;
-        // Unlike an outage of the host, this means that git has something else than the recorded versions.
-        let failure = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.as_ref().err());
-        if let Some(fault @ (Fault::NoFile(_) | Fault::NoValue { .. } | Fault::Line { .. })) = failure
-            && view.app.is_some()
-            && id == view.wanted.id
-        {
-            return (ChangedInGit, foreign(&fault.to_string()));
-        }
-        if let Some(adoption) = view.record.edit.as_ref().and_then(|edit| edit.adoption.as_ref())
-            && (view.is_active(id) || id == view.wanted.id)
-        {
-            let reason = if view.is_active(id) { Replaced } else { Deploying };
-            return (reason, format!("git has {}, which is adopted unless the flow is suspended", adoption.vector));
+        if let Some(verdict) = forms::of(view).verdict_on_other_values(view, id) {
+            return verdict;
         }
         if view.is_active(id) {
             return self.verdict_on_active(id);
         }
         if id != view.wanted.id {
-            return (Superseded, "the Stage asks for another vector".into());
+            // Git has it, and the Stage has moved on before it ran. Delivery activates it once it does (V21).
+            let is_in_git = view.record.committed.as_ref().is_some_and(|release| release.id == id);
+            let running =
+                self.watch.map(|watch| watch.progress.clone()).filter(|it| is_in_git && it.0 == VectorDeployed);
+            return running.unwrap_or((Superseded, "the Stage asks for another vector".into()));
         }
         if let Some(abort) = view.abort() {
             return (UpdateFailed, abort.to_string());
@@ -172,6 +144,7 @@ impl Findings<'_> {
                 )
             }
             _ if committed.phase.is_watched() && view.wanted.id != id => (Replaced, "git has a newer vector".into()),
+            Some((WaitingForMerge, why)) => (Returning, format!("the failed version still runs: {why}")),
             // Delivery announces this reason, and goes on when the obstacle is gone.
             Some((_, why)) => (ReturnFailed, format!("the failed version still runs: {why}")),
             None => recommitting,
@@ -195,19 +168,17 @@ impl Findings<'_> {
         let record = &self.view.record;
         let committed = record.committed.as_ref().filter(|release| release.id == id);
         let link = committed.and_then(|release| release.link.clone());
-        let proposed =
-            record.pending.as_ref().filter(|_| *reason == WaitingForMerge).and_then(|it| it.release.link.clone());
+        let is_proposed = |it: &&Pending| {
+            *reason == WaitingForMerge
+                || (*reason == Held && it.release.id == id && it.release.phase == Phase::Proposing)
+        };
+        let proposed = record.pending.as_ref().filter(is_proposed).and_then(|it| it.release.link.clone());
         let outage = self.obstacle().filter(|(cause, _)| *cause == GitFailed && *reason == VectorDeployed);
-        // With many apps, a remark on each would hide those that matter.
-        let remark = link
-            .iter()
-            .filter(|_| self.view.app.is_none())
-            .map(|link| format!("committed as {link}"))
-            .chain(committed.and(self.blindness()));
-        let source =
-            self.view.app.as_ref().filter(|app| committed.is_some_and(|it| app.source.has_withdrawn(&it.vector)));
-        let warning = source.map(|app| format!("warning: {} has gone back from this vector", app.source_name));
-        let remark = remark.chain(committed.and_then(|release| release.note.clone())).chain(warning);
+        let remark = committed.into_iter().flat_map(|release| {
+            [forms::of(self.view).remark(self.view, release), self.blindness(), release.note.clone()]
+                .into_iter()
+                .flatten()
+        });
         let remark = remark.reduce(|all, next| format!("{all}; {next}")).map(|text| (VectorDeployed, text));
         let watch = self.watch.filter(|_| committed.is_some());
         let drift = watch.and_then(|watch| watch.changed_by_hand.clone()).map(|text| ("ChangedInCluster", text));
@@ -216,7 +187,10 @@ impl Findings<'_> {
         [
             (CHANGED_BY_HAND, self.edit().map(named).or(drift)),
             (REMARKS, outage.or(remark).map(named)),
-            (COMMIT, proposed.map(|link| (*reason, link)).or(link.map(|link| (VectorDeployed, link))).map(named)),
+            (
+                COMMIT,
+                proposed.map(|link| (WaitingForMerge, link)).or(link.map(|link| (VectorDeployed, link))).map(named),
+            ),
             (UNREADY, (self.view.is_active(id) && *reason != VectorDeployed).then(|| (cause, message.clone()))),
         ]
     }
@@ -231,7 +205,7 @@ impl Findings<'_> {
             ChangedInGit | DeploymentStalled | InvalidLandscape | InvalidVector | ReturnFailed | UpdateFailed
         );
         let mut notes = Notes::of(STYLE, deployment, self.now);
-        if (needs_user || matches!(reason, GitFailed | ClusterUnreachable))
+        if (needs_user || matches!(reason, GitFailed | ClusterUnreachable | Held))
             && !notes.has_reason(VECTOR_DEPLOYED, reason)
         {
             notes.warn(DeployerEvent::VectorNotDeployed, format!("{reason}: {message}"));

@@ -1,11 +1,9 @@
 //! The commits of other writers that a failure names (V23).
 
-use kube::ResourceExt;
-
+use super::forms;
 use super::message::VECTOR;
 use crate::LoggedCommit;
 use crate::exchange::Answer;
-use crate::glob;
 use crate::load::View;
 use crate::observe::{argocd, text};
 
@@ -22,18 +20,8 @@ pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
     let folders = sources.map(|source| text(&source["path"]).trim_start_matches("./")).filter(|path| !path.is_empty());
     let places: Vec<_> = folders.chain(view.target.fields.iter().map(|field| &*field.file)).collect();
     let others: Vec<_> = view.siblings.iter().filter_map(|it| it.target.as_ref()).flat_map(|it| &it.fields).collect();
-    let app = view.stage.name_any();
-    let patterns: Vec<_> = view
-        .target
-        .fields
-        .iter()
-        .chain(others.iter().copied())
-        .map(|field| field.file.replace(&app, glob::APP))
-        .collect();
-    let is_of_other_app = |file: &str| {
-        view.app.is_some()
-            && patterns.iter().filter_map(|pattern| glob::find(pattern, file)?.app).any(|other| other != app)
-    };
+    let all_fields: Vec<_> = view.target.fields.iter().chain(others.iter().copied()).collect();
+    let is_of_other_app = |file: &str| forms::of(view).owner_of(view, &all_fields, file).is_some();
     // A file is the likelier cause the more folders it shares with what this stage deploys.
     let nearness = |file: &String| {
         let shared =

@@ -36,9 +36,13 @@ pub(super) fn read(
     now: Timestamp,
     plan: &mut Plan<GitReleases>,
 ) -> (Record, Option<Obstacle>) {
-    let placed =
-        view.active.iter().chain([&view.wanted]).map(|placed| &placed.vector).filter(|vector| !vector.is_empty());
-    let needed: Vec<_> = placed.chain(source(view, &record)).collect();
+    let stage_vector = view
+        .active
+        .iter()
+        .chain([&view.wanted])
+        .map(|stage_vector| &stage_vector.vector)
+        .filter(|vector| !vector.is_empty());
+    let needed: Vec<_> = stage_vector.chain(source(view, &record)).collect();
     let committed = record.committed.as_ref().map(|release| &release.vector);
     record.versions.retain(|vector, _| needed.contains(&vector) || committed == Some(vector));
     record.versions.extend(needed.iter().filter_map(|vector| Some(((*vector).clone(), versions_in_name(vector)?))));

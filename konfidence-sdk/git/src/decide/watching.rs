@@ -11,7 +11,7 @@ use konfidence_types::deployer::DeployerReason::{
 };
 
 use super::suspects::suspects;
-use crate::evidence::{self, Row, Source, State};
+use crate::evidence::{self, ReleaseCheck, Row, Source, State};
 use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::Sight;
@@ -40,8 +40,10 @@ pub(super) struct Watch {
     pub(super) has_failed: bool,
     /// Whether anything fails, so that the history of the branch is needed.
     pub(super) is_troubled: bool,
-    /// Whether that is a pod or a sync, and not only a change by hand.
-    pub(super) is_failing: bool,
+    /// Whether a pod or a sync fails while this release is what runs. `None`: a cluster is lost, so that is not known.
+    pub(super) is_failing: Option<bool>,
+    /// How the release's own pods or its own sync fail. That holds it in the next stage.
+    pub(super) own_failure: Option<String>,
     /// Why the wanted vector is to be aborted.
     pub(super) abort: Option<String>,
     /// The workloads that have lost their version.
@@ -85,8 +87,9 @@ pub(super) fn watch(
     let failure = failure(&verdict, &release.timers, timeout, now).map(|text| text + &suspects(view, answer));
     let is_troubled = verdict.state == State::Unhealthy || verdict.state > State::Applied || failure.is_some();
     let verdict = if is_troubled { Row { text: verdict.text + &suspects(view, answer), ..verdict } } else { verdict };
+    let is_git_down = view.exchange.as_ref().is_some_and(|(_, attempt)| matches!(attempt.latest(), Some(Err(_))));
     let is_explained = answer.is_some_and(|answer| answer.history.is_some())
-        || view.exchange.as_ref().is_some_and(|(_, attempt)| attempt.failures() > 0)
+        || is_git_down
         || release.baseline.revision.is_none()
         || release.timers.trouble_since.is_some_and(|since| after(since, HISTORY_WAIT) <= now);
     // Without an active vector there is nothing to go back to, and the active one is taken back only by a policy's watch.
@@ -94,21 +97,31 @@ pub(super) fn watch(
     let drifted = rows.iter().filter(|row| has_run && row.state == State::Old && row.source == Source::Workload);
     let drift = drifted.map(|row| row.text.clone()).reduce(|all, next| format!("{all}; {next}"));
     // The applier may have fetched a person's commit before we have, so git is read before anything is said about it.
-    let verdict = if drift.is_some() && verdict.state == State::Old && !is_explained {
+    // The same holds for our own push or merge, which may have arrived without an answer.
+    let is_compared = is_explained && !(is_git_down && record.pending.is_some());
+    let verdict = if drift.is_some() && verdict.state == State::Old && !is_compared {
         Row { text: "a workload has got another version, and is being compared with git".into(), ..verdict }
     } else {
         verdict
     };
+    let progress = loss.map_or_else(
+        || progress(view, &release, &verdict, failure.as_ref(), now),
+        |loss| (ClusterUnreachable, loss.clone()),
+    );
+    let failing_pods = note_pods(view, &record, &mut release, &verdict, now);
+    // The cluster may run a newer commit than we have read, whose failure is not this release's.
+    let is_what_runs = is_explained && drift.is_none();
+    let is_unready_without_pods =
+        !sees_pods && has_run && verdict.state >= State::Unhealthy && progress.0 != VectorDeployed;
+    let is_own_fault = is_what_runs && (verdict.state > State::Applied || is_unready_without_pods);
     let mut watch = Watch {
-        progress: loss.map_or_else(
-            || progress(view, &release, &verdict, failure.as_ref(), now),
-            |loss| (ClusterUnreachable, loss.clone()),
-        ),
+        progress,
         has_failed: failure.is_some(),
         is_troubled: is_troubled || drift.is_some(),
-        is_failing: is_troubled,
+        is_failing: loss.is_none().then_some(is_troubled && (is_what_runs || failing_pods.is_some())),
+        own_failure: failing_pods.or(is_own_fault.then(|| verdict.text.clone())).map(|cause| foreign(&cause)),
         abort: None,
-        changed_by_hand: drift.filter(|_| is_explained),
+        changed_by_hand: drift.filter(|_| is_compared),
         next_look: next_look(view, &release, &verdict, now),
     };
     record.committed = match failure.filter(|_| may_fail).map(|reason| foreign(&reason)) {
@@ -121,6 +134,24 @@ pub(super) fn watch(
         None => Some(release),
     };
     (record, Some(watch))
+}
+
+/// Notes which versions have had no pod yet (V49), and returns how the release's own pods fail, if they do.
+fn note_pods(view: &View, record: &Record, release: &mut Release, verdict: &Row, now: Timestamp) -> Option<String> {
+    let has_run = release.phase == Phase::Running;
+    // Until a release has run, its pods are expected to be unready.
+    if !has_run && verdict.state != State::Running && verdict.state <= State::Applied {
+        return None;
+    }
+    let changed = view.target.fields.iter().map(|field| field.component.clone()).collect();
+    let whole = Release { values: release.values.clone(), changed, ..Release::default() };
+    let check = ReleaseCheck::new(&view.target, &whole, &record.charts, None, now);
+    if !has_run && verdict.state == State::Running {
+        release.without_pods = check.without_pods(release.changed.union(&release.without_pods), &view.observed);
+    } else if verdict.state == State::Running {
+        release.without_pods = check.without_pods(release.without_pods.iter(), &view.observed);
+    }
+    check.failing_pods(&view.observed)
 }
 
 /// Takes out of the baseline what has been healthy since. Its next failure is a new one.
@@ -144,7 +175,7 @@ fn forget_what_has_healed(view: &View, release: &mut Release, now: Timestamp) {
 }
 
 /// Returns the timers after `verdict`. A trouble ends at once if `ends_at_once`, since a pod's own status remembers its crashes.
-fn measure(mut timers: Timers, verdict: &Row, has_run: bool, ends_at_once: bool, now: Timestamp) -> Timers {
+pub(super) fn measure(mut timers: Timers, verdict: &Row, has_run: bool, ends_at_once: bool, now: Timestamp) -> Timers {
     timers.entered.get_or_insert(now);
     let is_working = verdict.state >= State::Applied;
     if is_working {
@@ -169,7 +200,7 @@ fn measure(mut timers: Timers, verdict: &Row, has_run: bool, ends_at_once: bool,
 }
 
 /// Returns why the release has failed, if it has.
-fn failure(verdict: &Row, timers: &Timers, timeout: SignedDuration, now: Timestamp) -> Option<String> {
+pub(super) fn failure(verdict: &Row, timers: &Timers, timeout: SignedDuration, now: Timestamp) -> Option<String> {
     let worked = timers.working_since.map(|since| timers.worked.saturating_add(now.duration_since(since)));
     match verdict.state {
         State::Failed => Some(verdict.text.clone()),
@@ -226,7 +257,7 @@ fn next_look(view: &View, release: &Release, verdict: &Row, now: Timestamp) -> T
     } else if is_unproven || release.timers.trouble_since.is_some() {
         after(now, waiting)
     } else {
-        view.app.as_ref().map_or(after(now, at_rest), |app| app.next_round(now))
+        super::forms::of(view).next_poll(now, at_rest)
     }
 }
 

@@ -1,13 +1,16 @@
 //! The next commit or pull request, and the end of the last one (V6 to V12).
 
+use std::ops::ControlFlow;
+
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::eligibility::{Candidate, Effect, Objection};
 use konfidence_sdk_core::naming::fnv;
-use konfidence_types::deployer::DeployerReason::{ChangedInGit, GitFailed, WaitingForMerge};
+use konfidence_types::deployer::DeployerReason::{GitFailed, WaitingForMerge};
 use kube::ResourceExt;
 
 use super::goal::{self, Goal};
-use super::{Obstacle, adoption, arrival, guards, message, release, vectors};
+use super::{Obstacle, arrival, eligibility, forms, guards, hotfixes, message, release, vectors};
 use crate::PullRequestState::{Closed, Conflicting, Merged};
 use crate::exchange::{Answer, Proposal, is_open};
 use crate::fields::{self, Values};
@@ -15,25 +18,39 @@ use crate::load::View;
 use crate::record::{Aborted, Baseline, Edit, Event, Pending, Phase, Record, Release};
 use crate::versions::versions_in_name;
 
+/// Returns the record with the history that `answer` has read.
+pub(super) fn note_history(view: &View, mut record: Record, answer: Option<&Answer>) -> Record {
+    let reading = answer.and_then(|answer| answer.readings.own.as_ref());
+    if let Some(reading) =
+        reading.filter(|it| record.history.as_ref() != Some(&it.history) && it.continues(&view.history()))
+    {
+        record.history = Some((*reading.history).clone());
+    }
+    record
+}
+
 /// Returns the record after the step that `answer` allows, and what keeps git from the wanted vector.
 pub(super) fn write(
     view: &View,
     mut record: Record,
+    candidate: Option<&Candidate>,
+    objections: &[Objection],
     answer: Option<&Answer>,
     now: Timestamp,
 ) -> (Record, Vec<Obstacle>) {
-    let (goal, wanted) = goal::goal(view, &record, now);
+    let (goal, wanted) = goal::goal(view, &record, candidate, objections);
     let mut obstacle = None;
     if let Some(pending) = record.pending.take() {
-        obstacle = settle(view, &mut record, pending, goal.as_ref(), answer);
+        let standing = standing(view, &record, &pending, goal.as_ref(), answer, now);
+        obstacle = settle(view, &mut record, pending, standing, answer);
     }
     // The end of a pending release, and an abort, may change the goal. So each is recorded first.
     if let Some(answer) = answer.filter(|_| view.record.pending.is_none() && record.committed == view.record.committed)
     {
         obstacle = begin(view, &mut record, goal.as_ref(), answer, now);
     }
-    record.held.take_if(|held| goal.is_some_and(|goal| goal.placed.id != held.id));
-    release::forget_hotfixes(view, &mut record);
+    record.held.take_if(|held| goal.is_some_and(|goal| goal.stage_vector.id != held.id));
+    hotfixes::forget_replaced(view, &mut record);
     if record.pending != view.record.pending {
         record.serial += 1;
     }
@@ -50,42 +67,72 @@ pub(super) fn without_proposal(view: &View) -> Option<Record> {
     Some(record)
 }
 
-fn agree(view: &View, one: &Values, other: &Values) -> bool {
+pub(super) fn agree(view: &View, one: &Values, other: &Values) -> bool {
     fields::differing(&view.target.fields, one, other).is_empty()
 }
 
-/// Returns whether nothing but a newer candidate speaks against the pull request of an app (V35).
-fn is_only_overtaken(view: &View, release: &Release) -> bool {
-    let has_failure = view.record.committed.as_ref().is_some_and(|committed| committed.phase.failure().is_some());
-    view.app.as_ref().is_some_and(|app| !app.source.has_withdrawn(&release.vector))
-        && release.phase == Phase::Proposing
+/// Whether a pending release is still wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Wanted,
+    /// Nothing but a newer vector speaks against its pull request, which stays if a person has worked on it (V35).
+    Overtaken,
+    Unwanted,
+}
+
+fn standing(
+    view: &View,
+    record: &Record,
+    pending: &Pending,
+    goal: Option<&Goal<'_>>,
+    answer: Option<&Answer>,
+    now: Timestamp,
+) -> Standing {
+    let release = &pending.release;
+    if view.target.pull_request != (release.phase == Phase::Proposing) {
+        return Standing::Unwanted;
+    }
+    if goal.is_some_and(|goal| goal.stage_vector.id == release.id) {
+        return Standing::Wanted;
+    }
+    let has_failure = record.committed.as_ref().is_some_and(|committed| committed.phase.failure().is_some());
+    let may_still_enter = || {
+        let objections = eligibility::check(view, &eligibility::proposed(view, record, pending, now), answer);
+        objections.first().is_none_or(|first| first.effect <= Effect::Held)
+    };
+    let is_only_overtaken = release.phase == Phase::Proposing
         && release.id != view.wanted.id
         && !goal::goes_back(view, &view.wanted.id)
-        && (release.goes_back || !has_failure)
+        && (release.goes_back || !has_failure);
+    if is_only_overtaken && may_still_enter() { Standing::Overtaken } else { Standing::Unwanted }
 }
 
 /// Returns what has happened to a pending release. Only values show an arrival, because a squash changes authors and hashes.
-fn event(view: &View, release: &Release, goal: Option<&Goal<'_>>, answer: Option<&Answer>) -> Option<Event> {
-    let has_form = view.target.pull_request == (release.phase == Phase::Proposing);
-    let is_wanted = has_form && goal.is_some_and(|goal| goal.placed.id == release.id);
-    // Only the host knows whether a person has just added something, so it is asked first.
-    let may_stay = has_form && is_only_overtaken(view, release);
-    let Some(answer) = answer else { return (!is_wanted && !may_stay).then_some(Event::Unwanted) };
+pub(super) fn event(view: &View, release: &Release, standing: Standing, answer: Option<&Answer>) -> Option<Event> {
+    // Only the host knows whether a person has just worked on an overtaken pull request, so it is asked first.
+    let Some(answer) = answer else { return (standing == Standing::Unwanted).then_some(Event::Unwanted) };
     let request = answer.proposal.as_ref().map(|proposal| &proposal.request);
     let state = request.map(|request| request.state);
     let stays_open = release.phase == Phase::Proposing && request.is_some_and(is_open);
-    if !stays_open && (state == Some(Merged) || agree(view, &answer.values, &release.values)) {
+    let has_arrived =
+        state == Some(Merged) || answer.has_passed_through || agree(view, &answer.values, &release.values);
+    if has_arrived && !stays_open {
         return Some(Event::Arrived);
     }
     if release.phase != Phase::Proposing {
         return Some(Event::Missed);
     }
+    // A new pull request would lose what a person has added, or would no longer be a draft.
+    let needs_new_branch = state == Some(Conflicting) && !release.is_amended && !release.is_draft;
     // A merge after a person's edit would mix versions that no gate has seen.
-    let is_outdated =
-        (state == Some(Conflicting) && !release.is_amended) || !agree(view, &answer.values, &release.replaced);
+    let is_outdated = needs_new_branch || !agree(view, &answer.values, &release.replaced);
     // Nothing aborts a revert, so one whose pull request cannot be reopened gets another.
     let is_lost_revert = view.is_active(&release.id) && answer.proposal.as_ref().is_some_and(|it| it.is_deleted);
-    let is_kept = is_wanted || (may_stay && stays_open && (release.is_amended || release.goes_back));
+    let is_kept = match standing {
+        Standing::Wanted => true,
+        Standing::Overtaken => stays_open && forms::of(view).keeps_pull_request(release),
+        Standing::Unwanted => false,
+    };
     (!is_kept || is_outdated || is_lost_revert).then_some(Event::Unwanted)
 }
 
@@ -94,7 +141,7 @@ fn settle(
     view: &View,
     record: &mut Record,
     mut pending: Pending,
-    goal: Option<&Goal<'_>>,
+    standing: Standing,
     answer: Option<&Answer>,
 ) -> Option<Obstacle> {
     // Its number and its branch mean nothing in another repository.
@@ -102,10 +149,13 @@ fn settle(
     {
         return None;
     }
+    if standing == Standing::Wanted && pending.release.id == view.wanted.id && view.promotion.is_some() {
+        pending.consent = eligibility::consent(view);
+    }
     if let Some(answer) = answer {
         note_answer(view, &mut pending, answer);
     }
-    let Some(event) = event(view, &pending.release, goal, answer) else {
+    let Some(event) = event(view, &pending.release, standing, answer) else {
         let obstacle = answer.and_then(|answer| answer.proposal.as_ref()).map(|it| waiting(view, record, &pending, it));
         let is_proposed = pending.release.phase == Phase::Proposing;
         let link = pending.release.link.clone().filter(|_| is_proposed);
@@ -134,7 +184,8 @@ fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
         pending.number = Some(proposal.request.number);
         pending.head = pending.head.take().or(proposal.pushed.clone());
         release.link = Some(proposal.request.url.clone());
-        release.is_amended = view.app.is_some() && proposal.is_amended(pending.head.as_deref());
+        release.is_amended = forms::of(view).follows_git() && proposal.is_amended(pending.head.as_deref());
+        release.is_draft = view.target.auto_merge && proposal.request.is_draft;
     } else {
         release.link = Some(release::link_to(view, &answer.head));
     }
@@ -162,7 +213,7 @@ fn waiting(view: &View, record: &mut Record, pending: &Pending, proposal: &Propo
     Obstacle::Write((GitFailed, format!("{closed}; reopen it, or promote another vector")))
 }
 
-fn commit(view: &View, record: &mut Record, release: Release, answer: &Answer) {
+pub(super) fn commit(view: &View, record: &mut Record, release: Release, answer: &Answer) {
     let commit = agree(view, &answer.values, &release.values).then(|| answer.head.clone());
     record.committed = Some(Release { commit, arrival: arrival::of(view, answer), ..release });
     record.edit = None;
@@ -171,7 +222,7 @@ fn commit(view: &View, record: &mut Record, release: Release, answer: &Answer) {
 }
 
 /// Returns the values that git has unless another writer has changed them. `None`: they are not known yet.
-fn expected(view: &View, record: &Record) -> Option<Values> {
+pub(super) fn expected(view: &View, record: &Record) -> Option<Values> {
     let Some(committed) = &record.committed else {
         let first = Some(&view.wanted).filter(|wanted| versions_in_name(&wanted.vector).is_some());
         return view
@@ -218,21 +269,15 @@ fn begin(
     answer: &Answer,
     now: Timestamp,
 ) -> Option<Obstacle> {
-    if view.app.is_some() {
-        record.has_updater = answer.has_updater;
-        if adoption::is_due(view, record) || !agree(view, &answer.values, &expected(view, record)?) {
-            match adoption::adopt(view, record, answer, now) {
-                Ok(release) => commit(view, record, release?, answer),
-                Err(why) => return Some(Obstacle::Write((ChangedInGit, why.into()))),
-            }
-            return None;
-        }
+    if let ControlFlow::Break(obstacle) = forms::of(view).adopt(view, record, answer, now) {
+        return obstacle;
     }
     let expected = expected(view, record)?;
     note_edit(view, record, &expected, answer);
     // The goal's values depend on what was just noted, so that is recorded first.
     let goal = goal.filter(|_| record.unversioned == view.record.unversioned)?;
-    if record.edit.is_none() && record.committed.as_ref().is_some_and(|committed| committed.id == goal.placed.id) {
+    if record.edit.is_none() && record.committed.as_ref().is_some_and(|committed| committed.id == goal.stage_vector.id)
+    {
         return None;
     }
     let mut release = release::new(view, record, goal, answer, now);
@@ -241,7 +286,7 @@ fn begin(
             if vectors::awaits_source(view, record) {
                 return None;
             }
-            let hotfixes = release::adopt(view, record, &mut release, &expected);
+            let hotfixes = hotfixes::adopt(view, record, &mut release, &expected);
             record.hotfixes.extend(hotfixes);
         }
         commit(view, record, release, answer);
@@ -255,15 +300,16 @@ fn begin(
     }
     release.note = release::note_on_return(record).filter(|_| release.goes_back);
     release.phase = if view.target.pull_request { Phase::Proposing } else { Phase::Pushing };
-    let attempt = fnv(&format!("{:?} {} {}", view.holder.uid(), record.serial, answer.head), 8);
+    let attempt = fnv(&format!("{:?} {} {}", view.deployment_target.uid(), record.serial, answer.head), 8);
     record.pending = Some(Pending {
         repository: Some((view.target.url.clone(), view.target.branch.clone())),
         parent: answer.head.clone(),
         message: message::of(view, record, &release),
         description: message::description(view, record, &release, now).unwrap_or_default(),
-        branch: format!("konfidence/{}-{attempt}", goal.placed.id),
+        branch: format!("konfidence/{}-{attempt}", goal.stage_vector.id),
         number: None,
         head: None,
+        consent: eligibility::consent(view),
         release,
     });
     None

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Case;
+use super::ReleaseCheck;
 use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
 use crate::observe::argocd::{
     cannot_compare, has_compared_its_spec, has_resource, health_word, is_retrying, operation, out_of_sync, phase,
@@ -12,16 +12,16 @@ use crate::observe::kinds::Body;
 use crate::observe::{Observed, Sight, cause, items, text};
 use crate::record::Health;
 
-pub(super) fn state(case: &Case<'_>, object: &Observed, application: &Body) -> (State, String) {
-    let health = health(case, object, application);
-    match sync(case, object, application).filter(|_| !case.has_run()) {
+pub(super) fn state(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> (State, String) {
+    let health = health(check, object, application);
+    match sync(check, object, application).filter(|_| !check.has_run()) {
         // While git is down, Argo CD still assesses what an earlier sync of this release has applied.
-        Some(sync) if is_our_sync(case, object, application) && matches!(health.0, Failing(_)) => sync.max(health),
+        Some(sync) if is_our_sync(check, object, application) && matches!(health.0, Failing(_)) => sync.max(health),
         Some(sync) => sync,
-        None if case.has_run() && cannot_compare(application) && health.0 == Running => {
+        None if check.has_run() && cannot_compare(application) && health.0 == Running => {
             (Old, format!("cannot be compared with git{}", cause(&application.status["conditions"][0])))
         }
-        None if case.has_run() && is_failing(application) && health.0 == Running => {
+        None if check.has_run() && is_failing(application) && health.0 == Running => {
             (Old, format!("fails to sync{}", failure(application)))
         }
         None => health,
@@ -35,16 +35,16 @@ fn is_failing(application: &Body) -> bool {
 }
 
 /// Returns whether the Application's last sync is known to have had the release's values.
-pub(super) fn is_our_sync(case: &Case<'_>, object: &Observed, application: &Body) -> bool {
+pub(super) fn is_our_sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> bool {
     let result = result(application);
     let mut images = items(&result["resources"]).iter().flat_map(|synced| items(&synced["images"])).map(text);
     let is_in_sources = |wanted: &str| sources(result).iter().any(|source| mentions(source, wanted));
-    let has_values = match object.synced_revision(case.target) {
-        Some(commit) => case.has_values(commit),
+    let has_values = match object.synced_revision(check.target) {
+        Some(commit) => check.has_values(commit),
         // A child gets its values in its spec.
-        None => case.changed().any(|changed| is_in_sources(&changed.version.tag)),
+        None => check.changed().any(|changed| is_in_sources(&changed.version.tag)),
     };
-    case.has_new_attempt(object) && (has_values || images.any(|image| case.is_new_image(image)))
+    check.has_new_attempt(object) && (has_values || images.any(|image| check.is_new_image(image)))
 }
 
 fn mentions(value: &Value, tag: &str) -> bool {
@@ -53,26 +53,31 @@ fn mentions(value: &Value, tag: &str) -> bool {
 }
 
 /// Returns what keeps the Application from having applied the release.
-fn sync(case: &Case<'_>, object: &Observed, application: &Body) -> Option<(State, String)> {
+fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Option<(State, String)> {
     let operation = operation(application);
     let name = &object.name.object;
-    let is_ours = is_our_sync(case, object, application);
+    let is_ours = is_our_sync(check, object, application);
+    let is_unread = object.synced_revision(check.target).is_some_and(|commit| !check.has_read(commit));
     let is_running = ["Running", "Terminating"].contains(&phase(application));
     Some(match phase(application) {
         "Failed" | "Error" if is_ours => (Failed, format!("has failed to sync{}", failure(application))),
+        // After a restart, git has yet to be read at that commit. The failure may well be this release's.
+        "Failed" | "Error" if is_unread && check.has_new_attempt(object) => {
+            (Old, format!("has failed to sync a commit that has not been read yet{}", failure(application)))
+        }
         // Argo CD has no field for this.
         _ if is_running && text(&operation["message"]).contains("blocked by sync window") => {
             (Waiting, "waits until its sync window opens".into())
         }
         _ if is_ours && is_retrying(application) => {
-            (Failing(case.now), format!("keeps failing to sync{}", failure(application)))
+            (Failing(check.now), format!("keeps failing to sync{}", failure(application)))
         }
         _ if is_running && is_ours => {
-            let state = if case.before(object).health == Health::Healthy { Applied } else { Waiting };
+            let state = if check.before(object).health == Health::Healthy { Applied } else { Waiting };
             (state, format!("is being synced{}", cause(operation)))
         }
         // A sync reports its revision only after its first step.
-        _ if is_running && case.has_new_attempt(object) && result(application).is_null() => {
+        _ if is_running && check.has_new_attempt(object) && result(application).is_null() => {
             (Old, "has begun a sync".into())
         }
         _ if is_retrying(application) => {
@@ -86,14 +91,14 @@ fn sync(case: &Case<'_>, object: &Observed, application: &Body) -> Option<(State
         _ if !has_compared_its_spec(application) => (Old, "has changed, and waits for Argo CD to compare it".into()),
         _ if cannot_compare(application) && !is_ours => {
             // The commit can be the cause only if git answers, and the comparison worked before.
-            let is_suspect = case.revisions.is_some() && !case.before(object).had_comparison_error;
+            let is_suspect = check.revisions.is_some() && !check.before(object).had_comparison_error;
             let why = cause(&application.status["conditions"][0]);
             (if is_suspect { Applied } else { Old }, format!("cannot be compared with git{why}"))
         }
-        _ if !is_ours && case.has_fetched(object) == Some(false) => {
+        _ if !is_ours && check.has_fetched(object) == Some(false) => {
             (Old, "has yet to fetch the commit, which Argo CD does every three minutes by default".into())
         }
-        _ if !is_ours && out_of_sync(application).next().is_some() && !case.release.changed.is_empty() => {
+        _ if !is_ours && out_of_sync(application).next().is_some() && !check.release.changed.is_empty() => {
             if syncs_by_itself(application) {
                 (Old, "has not begun to sync; a sync window may be closed".into())
             } else {
@@ -116,11 +121,11 @@ fn failure(application: &Body) -> String {
     }
 }
 
-fn health(case: &Case<'_>, object: &Observed, application: &Body) -> (State, String) {
+fn health(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> (State, String) {
     let word = health_word(application);
     let says =
         format!("is {}{}", if word.is_empty() { "not assessed" } else { word }, cause(&application.status["health"]));
-    let has_others = has_resource(application, "Rollout") || case.has_unread_pods(object, application);
+    let has_others = has_resource(application, "Rollout") || check.has_unread_pods(object, application);
     let has_daemons = object.sight != Sight::Pods && has_resource(application, "DaemonSet");
     let workloads_decide = !object.workloads.is_empty() && !has_daemons && !has_resource(application, "Rollout");
     let pods_decide = workloads_decide && object.sight == Sight::Pods && !has_others;
@@ -131,14 +136,14 @@ fn health(case: &Case<'_>, object: &Observed, application: &Body) -> (State, Str
         // A suspended CronJob gives the same word as a paused Rollout.
         "Suspended" if workloads_decide => (Running, says),
         "Suspended" => (Waiting, "is paused until a person resumes it".into()),
-        _ if present <= case.before(object).health && workloads_decide => (Running, says),
-        _ if present <= case.before(object).health => {
+        _ if present <= check.before(object).health && workloads_decide => (Running, says),
+        _ if present <= check.before(object).health => {
             (Unhealthy, format!("{says}, as it was before the commit; it confirms a release once it is healthy"))
         }
         // The pods have their own rows, so this is about another resource.
         "Degraded" if pods_decide => (Unhealthy, format!("{says}; fix the resource that Argo CD names")),
         _ if pods_decide => (Waiting, format!("{says}, and confirms the release once it is healthy")),
-        "Degraded" => (Failing(case.now), says),
+        "Degraded" => (Failing(check.now), says),
         _ => (Applied, says),
     }
 }

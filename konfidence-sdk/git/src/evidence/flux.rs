@@ -4,7 +4,7 @@ use konfidence_types::git::GitField;
 
 use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
 use super::images::Component;
-use super::{Case, Row};
+use super::{ReleaseCheck, Row};
 use crate::fields::{self, Values};
 use crate::observe::flux::waits_for_another;
 use crate::observe::kinds::Body;
@@ -35,29 +35,29 @@ fn has(release: &Body, field: &GitField, values: &Values) -> bool {
 }
 
 /// Returns whether the spec of a HelmRelease still has a value that the release replaces, and no new one.
-fn has_replaced_value(case: &Case<'_>, release: &Body) -> bool {
-    let Release { replaced, values, .. } = case.release;
-    let changed = fields::differing(&case.target.fields, replaced, values);
+fn has_replaced_value(check: &ReleaseCheck<'_>, release: &Body) -> bool {
+    let Release { replaced, values, .. } = check.release;
+    let changed = fields::differing(&check.target.fields, replaced, values);
     changed.iter().any(|field| has(release, field, replaced))
         && !changed.iter().any(|field| has(release, field, values))
 }
 
 /// Returns whether the spec of a HelmRelease or one of its new pods has a new value.
-fn shows_new_value(case: &Case<'_>, object: &Observed, release: &Body) -> bool {
-    let mut changed = case.changed().flat_map(|component| &component.fields);
+fn shows_new_value(check: &ReleaseCheck<'_>, object: &Observed, release: &Body) -> bool {
+    let mut changed = check.changed().flat_map(|component| &component.fields);
     // A workload that an earlier release has failed to change may have had that version all along.
     let pods = object.workloads.iter().flat_map(|workload| &workload.pods);
-    let new_pods = pods.filter(|pod| !case.release.baseline.templates.contains(&pod.template));
+    let new_pods = pods.filter(|pod| !check.release.baseline.templates.contains(&pod.template));
     let mut images = new_pods.flat_map(|pod| &pod.images);
-    changed.any(|field| has(release, field, &case.release.values)) || images.any(|image| case.is_new_image(image))
+    changed.any(|field| has(release, field, &check.release.values)) || images.any(|image| check.is_new_image(image))
 }
 
-pub(super) fn helm_release(case: &Case<'_>, object: &Observed, release: &Body) -> (State, String) {
+pub(super) fn helm_release(check: &ReleaseCheck<'_>, object: &Observed, release: &Body) -> (State, String) {
     if let Some(state) = common(release) {
         return state;
     }
     let ready = condition(release, "Ready");
-    let is_ours = case.has_new_attempt(object) && !has_replaced_value(case, release);
+    let is_ours = check.has_new_attempt(object) && !has_replaced_value(check, release);
     // Flux resets these counters when the values change, and keeps them while it retries.
     let has_failed = condition(release, "Stalled")["status"] == "True"
         || ["installFailures", "upgradeFailures"].iter().any(|counter| release.status[counter].as_i64() > Some(0));
@@ -68,12 +68,12 @@ pub(super) fn helm_release(case: &Case<'_>, object: &Observed, release: &Body) -
         _ if is_ours && has_failed && condition(release, "Remediated")["status"] == "True" => {
             (Failed, format!("has failed, and Flux has rolled it back{failure}"))
         }
-        _ if is_ours && has_failed && shows_new_value(case, object, release) => {
+        _ if is_ours && has_failed && shows_new_value(check, object, release) => {
             (Failed, format!("has failed{failure}"))
         }
         // With `valuesFrom`, the upgrade may have had the values of the release before. Ours then follow, and end the failure.
-        _ if is_ours && has_failed => (Failing(case.now), format!("has failed{failure}")),
-        "False" if is_ours => (Failing(case.now), format!("is not ready{failure}")),
+        _ if is_ours && has_failed => (Failing(check.now), format!("has failed{failure}")),
+        "False" if is_ours => (Failing(check.now), format!("is not ready{failure}")),
         _ if is_ours => (Applied, format!("is being upgraded{}", cause(ready))),
         // A stalled HelmRelease is no longer reconciled at its interval, and so does not see a change of its `valuesFrom`.
         "False" => {
@@ -84,25 +84,25 @@ pub(super) fn helm_release(case: &Case<'_>, object: &Observed, release: &Body) -
     }
 }
 
-pub(super) fn kustomization(case: &Case<'_>, object: &Observed, kustomization: &Body) -> (State, String) {
+pub(super) fn kustomization(check: &ReleaseCheck<'_>, object: &Observed, kustomization: &Body) -> (State, String) {
     if let Some(state) = common(kustomization) {
         return state;
     }
-    let has_fetched = case.has_fetched(object);
-    if has_fetched == Some(false) && !case.has_run() {
+    let has_fetched = check.has_fetched(object);
+    if has_fetched == Some(false) && !check.has_run() {
         return (Old, "has yet to fetch the commit, which Flux does at the interval of its GitRepository".into());
     }
     let status = &kustomization.status;
     let ready = condition(kustomization, "Ready");
-    let before = case.before(object).health;
-    let is_ours = !case.has_run() && (has_fetched.is_some() || case.has_new_attempt(object));
+    let before = check.before(object).health;
+    let is_ours = !check.has_run() && (has_fetched.is_some() || check.has_new_attempt(object));
     // The pods have their own rows, so a health check that fails beside healthy ones is about another resource.
     let pods_decide = object.sight == Sight::Pods && !object.workloads.is_empty();
     let is_about_others = pods_decide && ready["reason"] == "HealthCheckFailed";
     let says = format!("is not ready{}", cause(ready));
     match text(&ready["status"]) {
         "True" if status["lastAppliedRevision"] == status["lastAttemptedRevision"] => (Running, "is ready".into()),
-        "False" if is_ours && before < Health::Degraded && !is_about_others => (Failing(case.now), says),
+        "False" if is_ours && before < Health::Degraded && !is_about_others => (Failing(check.now), says),
         "False" => (Unhealthy, says),
         _ if is_ours && before == Health::Healthy && !pods_decide => (Applied, says),
         _ => (Waiting, format!("waits for Flux to end its reconciliation{}", cause(ready))),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use konfidence_types::git::{GitField, GitTarget};
 
-use super::{Case, Row, State};
+use super::{ReleaseCheck, Row, State};
 use crate::fields;
 use crate::observe::kinds::Body;
 use crate::observe::{Kind, Observed, Sight, argocd, items, text};
@@ -45,7 +45,7 @@ impl<'a> Component<'a> {
         parts.zip(split(image).0.rsplit('/')).take_while(|(own, other)| own == other).count()
     }
 
-    fn has_version_of(&self, image: &str) -> bool {
+    pub(super) fn has_version_of(&self, image: &str) -> bool {
         has_version(image, &self.version)
     }
 
@@ -76,9 +76,9 @@ pub(super) fn split(image: &str) -> (&str, &str) {
     image[last..].find([':', '@']).map_or((image, "latest"), |end| (&image[..last + end], &image[last + end + 1..]))
 }
 
-impl Case<'_> {
+impl ReleaseCheck<'_> {
     /// Returns the components that `image` is most like. Several may share one image.
-    fn owners(&self, image: &str) -> impl Iterator<Item = &Component<'_>> {
+    pub(super) fn owners(&self, image: &str) -> impl Iterator<Item = &Component<'_>> {
         let best = self.components.iter().map(|component| component.likeness(image)).max().unwrap_or(0);
         self.components.iter().filter(move |component| best > 0 && component.likeness(image) == best)
     }
@@ -133,7 +133,7 @@ fn reported<'a>(object: &Observed, application: &'a Body) -> Vec<Use<'a>> {
 }
 
 /// Returns where `object` has the image of `component`. A hook counts only if nothing else has that image.
-fn uses_of<'a>(case: &Case<'_>, component: &Component<'_>, object: &'a Observed) -> Vec<Use<'a>> {
+fn uses_of<'a>(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &'a Observed) -> Vec<Use<'a>> {
     let mut uses = Vec::new();
     for workload in &object.workloads {
         let images = workload.images.iter();
@@ -142,33 +142,37 @@ fn uses_of<'a>(case: &Case<'_>, component: &Component<'_>, object: &'a Observed)
     if let Some(application) = object.body.as_ref().filter(|_| object.name.kind == Kind::Application) {
         uses.extend(reported(object, application));
     }
-    uses.retain(|it| case.owners(it.image).any(|owner| owner.name == component.name));
+    uses.retain(|it| check.owners(it.image).any(|owner| owner.name == component.name));
     let best = uses.iter().map(|it| (!it.is_hook, component.likeness(it.image))).max();
     uses.retain(|it| Some((!it.is_hook, component.likeness(it.image))) == best);
     uses
 }
 
 /// Returns the rows of one component, and the workloads that have or had its version.
-pub(super) fn rows(case: &Case<'_>, component: &Component<'_>, observed: &[&Observed]) -> (Vec<Row>, BTreeSet<String>) {
-    let earlier = case.release.seen_in.get(component.name).cloned().unwrap_or_default();
+pub(super) fn rows(
+    check: &ReleaseCheck<'_>,
+    component: &Component<'_>,
+    observed: &[&Observed],
+) -> (Vec<Row>, BTreeSet<String>) {
+    let earlier = check.release.seen_in.get(component.name).cloned().unwrap_or_default();
     let mut rows = Vec::new();
     let mut seen_in = BTreeSet::new();
     for object in observed {
         let (new, mut others): (Vec<_>, Vec<_>) =
-            uses_of(case, component, object).into_iter().partition(|it| component.has_version_of(it.image));
+            uses_of(check, component, object).into_iter().partition(|it| component.has_version_of(it.image));
         let has = format!("has {}", component.label());
         rows.extend(new.iter().map(|it| Row::workload(State::Running, &it.subject, &has)));
         seen_in.extend(new.iter().filter(|it| !it.is_hook).map(|it| it.subject.clone()));
         // Where components share an image, a workload may have the version of another one.
-        others.retain(|it| case.owners(it.image).all(|owner| !owner.has_version_of(it.image)));
+        others.retain(|it| check.owners(it.image).all(|owner| !owner.has_version_of(it.image)));
         for other in others {
-            let is_shared = case.owners(other.image).count() > 1;
+            let is_shared = check.owners(other.image).count() > 1;
             if earlier.contains(&other.subject) && new.iter().all(|it| it.subject != other.subject) {
                 rows.push(changed_by_hand(component, &other));
                 seen_in.insert(other.subject);
-            } else if component.is_changed && !case.has_run() && (new.is_empty() || is_shared) {
+            } else if component.is_changed && !check.has_run() && (new.is_empty() || is_shared) {
                 // An applier renders all its workloads at once. So beside one with the new version, another is pinned on purpose.
-                rows.push(lacking(case, component, object, &other));
+                rows.push(lacking(check, component, object, &other));
             }
         }
         for deleted in object.missing.iter().map(ToString::to_string).filter(|name| earlier.contains(name)) {
@@ -194,10 +198,10 @@ fn changed_by_hand(component: &Component<'_>, other: &Use<'_>) -> Row {
 }
 
 /// Returns the row of a workload that has yet to get a new version.
-fn lacking(case: &Case<'_>, component: &Component<'_>, object: &Observed, other: &Use<'_>) -> Row {
+fn lacking(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &Observed, other: &Use<'_>) -> Row {
     let old = format!("{} {}", component.name, split(other.image).1);
     match object.name.kind {
-        _ if other.is_hook && case.release.goes_back => {
+        _ if other.is_hook && check.release.goes_back => {
             Row::workload(State::Running, &other.subject, "need not run again")
         }
         Kind::Application if other.is_hook => {
@@ -210,7 +214,7 @@ fn lacking(case: &Case<'_>, component: &Component<'_>, object: &Observed, other:
                 format!("has {old}, because YAML reads {} as a number; put it in quotes", component.version.tag);
             Row::workload(State::Old, &other.subject, &predicate)
         }
-        Kind::HelmRelease if !case.has_new_attempt(object) => super::flux::awaits_values(object, component),
+        Kind::HelmRelease if !check.has_new_attempt(object) => super::flux::awaits_values(object, component),
         _ => {
             let predicate =
                 format!("still has {old}; a parent may have yet to sync, or another file overrides the field");

@@ -12,10 +12,12 @@
 //! | `images` | which workloads have a component's version |
 //! | `learning` | which image belongs to a field that names none |
 //! | `statuses` | versions that only an applier's status shows |
+//! | `health` | no rows, but whether a version's own pods fail, or have never existed |
 //! | `pods` | the rollouts and pods of the workloads, and whose fault a failure is |
 
 mod argocd;
 mod flux;
+mod health;
 mod images;
 pub(crate) mod learning;
 mod pods;
@@ -85,7 +87,7 @@ impl Row {
 }
 
 /// A release, and all that is needed to tell its doing from that of others.
-pub(crate) struct Case<'a> {
+pub(crate) struct ReleaseCheck<'a> {
     target: &'a GitTarget,
     release: &'a Release,
     components: Vec<Component<'a>>,
@@ -102,7 +104,7 @@ pub(crate) struct Table {
     pub(crate) seen_in: BTreeMap<String, BTreeSet<String>>,
 }
 
-impl<'a> Case<'a> {
+impl<'a> ReleaseCheck<'a> {
     pub(crate) fn new(
         target: &'a GitTarget,
         release: &'a Release,
@@ -183,6 +185,11 @@ impl<'a> Case<'a> {
         !self.has_run() && object.before().attempt != self.before(object).attempt
     }
 
+    /// Returns whether it is known which values `commit` has.
+    fn has_read(&self, commit: &str) -> bool {
+        self.release.commit.as_deref() == Some(commit) || self.revisions.is_some_and(|all| all.contains_key(commit))
+    }
+
     /// Returns whether `commit` is known to have the release's values.
     fn has_values(&self, commit: &str) -> bool {
         let agree = |values| fields::differing(&self.target.fields, values, &self.release.values).is_empty();
@@ -216,7 +223,7 @@ pub(crate) fn judge(
         if has_several {
             release.seen_in = release.seen_by_cluster.remove(cluster).unwrap_or_default();
         }
-        let mut table = Case::new(target, release, charts, revisions, now).table(objects);
+        let mut table = ReleaseCheck::new(target, release, charts, revisions, now).table(objects);
         for row in table.rows.iter_mut().filter(|row| row.source == Source::Workload && !cluster.is_empty()) {
             row.text = format!("{}, {}", in_cluster(cluster).trim_start(), row.text);
         }

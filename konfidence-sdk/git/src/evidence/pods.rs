@@ -4,13 +4,13 @@ use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 
 use super::State::{Applied, Failing, Running, Unhealthy, Waiting};
-use super::{Case, Row};
+use super::{ReleaseCheck, Row};
 use crate::observe::workloads::{Pod, Progress, Workload, WorkloadKind};
 
 /// After this time, a rollout's message says what its pods wait for.
 const SLOW: SignedDuration = SignedDuration::from_secs(30);
 
-impl Case<'_> {
+impl ReleaseCheck<'_> {
     /// Returns whether the release has changed a workload. A new chart may change any.
     fn has_changed(&self, workload: &Workload) -> bool {
         self.changed().any(|component| component.image.is_none())
@@ -35,20 +35,20 @@ impl Case<'_> {
     }
 }
 
-pub(super) fn row(case: &Case<'_>, workload: &Workload) -> Option<Row> {
+pub(super) fn row(check: &ReleaseCheck<'_>, workload: &Workload) -> Option<Row> {
     let name = &workload.name;
     let is_job = name.kind == WorkloadKind::Job;
-    let is_shared = !is_job && case.is_shared_failure(workload);
-    let is_ours = case.has_changed(workload);
-    if is_job && (!is_ours || case.has_run()) {
+    let is_shared = !is_job && check.is_shared_failure(workload);
+    let is_ours = check.has_changed(workload);
+    if is_job && (!is_ours || check.has_run()) {
         return None;
     }
-    let troubled = workload.pods.iter().filter_map(|pod| Some((pod, pod.trouble(case.now)?)));
+    let troubled = workload.pods.iter().filter_map(|pod| Some((pod, pod.trouble(check.now)?)));
     let rows = troubled.filter_map(|(pod, trouble)| {
         let says = format!("has the pod {}, which {}", pod.name, trouble.text);
-        let is_own = case.has_made(workload, pod);
+        let is_own = check.has_made(workload, pod);
         if is_own && (trouble.is_pull || !is_shared) {
-            let last_seen = trouble.recovery.map_or(case.now, |(crashed, _)| crashed);
+            let last_seen = trouble.recovery.map_or(check.now, |(crashed, _)| crashed);
             return Some(Row::workload(Failing(last_seen), name, &says));
         }
         if pod.blocks && !is_own {
@@ -60,16 +60,16 @@ pub(super) fn row(case: &Case<'_>, workload: &Workload) -> Option<Row> {
             return Some(Row::workload(Unhealthy, name, &says));
         }
         // The pod of a release that has failed is about to be replaced, and is no cause that this one shares.
-        let baseline = &case.release.baseline;
+        let baseline = &check.release.baseline;
         let is_unproven =
             baseline.templates.contains(&pod.template) && !baseline.proven_templates.contains(&pod.template);
         let is_replaced = (is_ours || is_unproven) && !is_shared && workload.progress != Progress::Done;
         let is_leftover = !is_own && (is_job || is_replaced);
         (!is_leftover).then(|| {
-            Row::workload(Unhealthy, name, &format!("{says}; {}", other_cause(is_own, case.release.is_adopted)))
+            Row::workload(Unhealthy, name, &format!("{says}; {}", other_cause(is_own, check.release.is_adopted)))
         })
     });
-    rows.max_by_key(|row| row.state).or_else(|| rollout(case, workload, is_ours && !is_shared))
+    rows.max_by_key(|row| row.state).or_else(|| rollout(check, workload, is_ours && !is_shared))
 }
 
 fn other_cause(is_own_pod: bool, is_adopted: bool) -> &'static str {
@@ -82,21 +82,21 @@ fn other_cause(is_own_pod: bool, is_adopted: bool) -> &'static str {
     }
 }
 
-fn rollout(case: &Case<'_>, workload: &Workload, is_ours: bool) -> Option<Row> {
+fn rollout(check: &ReleaseCheck<'_>, workload: &Workload, is_ours: bool) -> Option<Row> {
     // Every pod is slow for a moment.
-    let is_slow = case.release.timers.working_since.is_some_and(|since| after(since, SLOW) <= case.now);
+    let is_slow = check.release.timers.working_since.is_some_and(|since| after(since, SLOW) <= check.now);
     let mut delayed = workload.pods.iter().filter(|_| is_slow);
     let delayed = delayed.find_map(|pod| Some(format!(", and its pod {} {}", pod.name, pod.delay.as_ref()?)));
     let (state, text) = match &workload.progress {
-        Progress::Untouched(text) if case.has_changed(workload) => (Waiting, &**text),
+        Progress::Untouched(text) if check.has_changed(workload) => (Waiting, &**text),
         Progress::Done | Progress::Untouched(_) => (Running, "is rolled out"),
         // The applier reports on its hooks, and may try one again.
         Progress::Failed(_) if workload.is_hook => return None,
-        Progress::Failed(text) if is_ours => (Failing(case.now), &**text),
-        Progress::Down(text) if is_ours && case.has_run() => (Failing(case.now), &**text),
+        Progress::Failed(text) if is_ours => (Failing(check.now), &**text),
+        Progress::Down(text) if is_ours && check.has_run() => (Failing(check.now), &**text),
         Progress::Down(text) | Progress::Rolling(text) if is_ours => (Applied, &**text),
         Progress::Down(text) | Progress::Failed(text) => (Unhealthy, &**text),
-        Progress::Rolling(text) if case.has_run() => (Applied, &**text),
+        Progress::Rolling(text) if check.has_run() => (Applied, &**text),
         Progress::Paused(text) | Progress::Rolling(text) => (Waiting, &**text),
     };
     Some(Row::workload(

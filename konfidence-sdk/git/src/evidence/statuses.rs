@@ -6,42 +6,67 @@ use konfidence_types::git::GitField;
 use serde_json::Value;
 
 use super::images::Component;
-use super::{Case, Row, State, argocd, flux};
+use super::{ReleaseCheck, Row, State, argocd, flux};
 use crate::fields;
 use crate::observe::kinds::Body;
 use crate::observe::{self, Kind, Observed, Sight, items, text};
 
-pub(super) fn rows(case: &Case<'_>, component: &Component<'_>, observed: &[&Observed]) -> Vec<Row> {
+pub(super) fn rows(check: &ReleaseCheck<'_>, component: &Component<'_>, observed: &[&Observed]) -> Vec<Row> {
     let of_kind =
         |kind| observed.iter().filter(move |it| it.name.kind == kind).filter_map(|it| Some((*it, it.body.as_ref()?)));
     let releases: Vec<_> = of_kind(Kind::HelmRelease).collect();
-    let mut rows = helm_releases(case, component, &releases);
-    rows.extend(of_kind(Kind::Application).filter_map(|(object, body)| application(case, component, object, body)));
+    let mut rows = helm_releases(check, component, &releases);
+    rows.extend(of_kind(Kind::Application).filter_map(|(object, body)| application(check, component, object, body)));
     if releases.is_empty() && rows.is_empty() {
         rows.extend(
-            of_kind(Kind::Kustomization).filter_map(|(object, body)| kustomization(case, component, object, body)),
+            of_kind(Kind::Kustomization).filter_map(|(object, body)| kustomization(check, component, object, body)),
         );
     }
     rows.into_iter().map(|row| row.about(component)).collect()
 }
 
-fn has(object: &Observed, component: &Component<'_>) -> Row {
+fn applied(object: &Observed, component: &Component<'_>) -> Row {
     Row::applier(State::Running, &object.name, &format!("has applied {}", component.label()))
 }
 
-/// Helm stores the plus of a version as an underscore, and Flux appends a digest.
-fn is_same_chart_version(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|version| version.trim_start_matches('v').split(['+', '_', '@']).next());
-    one == other
+/// Returns a chart's version without a `v` and without the digest of its artifact. Helm stores a plus as an underscore.
+fn chart_version(text: &str) -> String {
+    text.trim_start_matches('v').split('@').next().unwrap_or_default().replace('_', "+")
 }
 
-fn application(case: &Case<'_>, component: &Component<'_>, object: &Observed, application: &Body) -> Option<Row> {
+fn is_same_chart_version(one: &str, other: &str) -> bool {
+    chart_version(one) == chart_version(other)
+}
+
+/// Returns whether a HelmRelease has installed the `wanted` version of its chart.
+fn has_installed(release: &Body, wanted: &str, has_new_attempt: bool) -> bool {
+    let wanted = chart_version(wanted);
+    let whole = chart_version(text(&release.status["history"][0]["chartVersion"]));
+    let mut installed = &*whole;
+    // With `valuesFiles`, Flux appends the generation of its HelmChart.
+    if !items(&release.spec["chart"]["spec"]["valuesFiles"]).is_empty() && installed.contains('+') {
+        installed = installed.rsplit_once(['+', '.']).map_or(installed, |(version, _)| version);
+    }
+    let is_digest = |end: &str| end.len() == 12 && end.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let Some((version, _)) = installed.rsplit_once(['+', '.']).filter(|(_, end)| is_digest(end)) else {
+        return [&*whole, installed].contains(&&*wanted);
+    };
+    // The digest may take the place of the version's own metadata. Only an upgrade then shows the new version.
+    [&*whole, version].contains(&&*wanted) || (has_new_attempt && wanted.split('+').next() == Some(version))
+}
+
+fn application(
+    check: &ReleaseCheck<'_>,
+    component: &Component<'_>,
+    object: &Observed,
+    application: &Body,
+) -> Option<Row> {
     let sources = observe::argocd::sources(&application.spec);
     // The Application renders the field's file itself, and does not get the value through a parent.
     let renders = |field: &&GitField| {
         let mut folders =
             sources.iter().filter_map(|source| source["path"].as_str()).map(|it| it.trim_matches(['.', '/']));
-        object.revision(case.target).is_some()
+        object.revision(check.target).is_some()
             && !observe::argocd::has_resource(application, "Application")
             && folders.any(|folder| folder.is_empty() || field.file.starts_with(&format!("{folder}/")))
     };
@@ -51,18 +76,18 @@ fn application(case: &Case<'_>, component: &Component<'_>, object: &Observed, ap
         let is_old_argo_cd = !synced.is_empty() && synced.iter().all(|resource| resource["images"].is_null());
         let has_job = synced.iter().any(|resource| resource["kind"] == "CronJob" || resource["kind"] == "Job");
         let has_synced =
-            argocd::is_our_sync(case, object, application) && observe::argocd::phase(application) == "Succeeded";
-        return (is_old_argo_cd && has_job && has_synced).then(|| has(object, component));
+            argocd::is_our_sync(check, object, application) && observe::argocd::phase(application) == "Succeeded";
+        return (is_old_argo_cd && has_job && has_synced).then(|| applied(object, component));
     }
     let revision = |source: &Value| text(&source["targetRevision"]).to_owned();
     let version = &component.version.tag;
     if sources.iter().any(|source| is_same_chart_version(&revision(source), version))
         || component.fields.iter().any(renders)
     {
-        return Some(has(object, component));
+        return Some(applied(object, component));
     }
-    let replaced = fields::version_of(&case.target.fields, component.name, &case.release.replaced)?;
-    let is_other_charts = case.components.iter().any(|other| other.image.is_none() && other.version == replaced);
+    let replaced = fields::version_of(&check.target.fields, component.name, &check.release.replaced)?;
+    let is_other_charts = check.components.iter().any(|other| other.image.is_none() && other.version == replaced);
     let is_old =
         !is_other_charts && sources.iter().any(|source| is_same_chart_version(&revision(source), &replaced.tag));
     is_old.then(|| {
@@ -70,68 +95,93 @@ fn application(case: &Case<'_>, component: &Component<'_>, object: &Observed, ap
     })
 }
 
-fn helm_releases(case: &Case<'_>, component: &Component<'_>, releases: &[(&Observed, &Body)]) -> Vec<Row> {
-    let Some((first, _)) = releases.first() else { return Vec::new() };
-    let field = component.fields[0];
+/// Returns the rows of each of a component's fields, because those may be in different HelmReleases.
+fn helm_releases(check: &ReleaseCheck<'_>, component: &Component<'_>, releases: &[(&Observed, &Body)]) -> Vec<Row> {
+    let fields = component.fields.iter().filter(|_| !releases.is_empty());
+    fields.flat_map(|field| of_field(check, component, field, releases)).collect()
+}
+
+fn of_field(
+    check: &ReleaseCheck<'_>,
+    component: &Component<'_>,
+    field: &GitField,
+    releases: &[(&Observed, &Body)],
+) -> Vec<Row> {
     // A chart is known by the version that is installed, and an image by the value at its field's path.
-    let shown = |body: &Body| match component.image {
-        None => Some(text(&body.status["history"][0]["chartVersion"]).to_owned()),
-        Some(_) => fields::value_in_spec(field, &body.spec),
+    let has = |(object, body): &(&Observed, &Body), other: &GitField, values: &fields::Values| match component.image {
+        None => fields::version_of(&check.target.fields, &other.component, values)
+            .is_some_and(|version| has_installed(body, &version.tag, check.has_new_attempt(object))),
+        Some(_) => values
+            .get(&fields::key(other))
+            .is_some_and(|it| fields::value_in_spec(field, &body.spec).as_ref() == Some(it)),
     };
-    let is = |shown: &str, field: &GitField, values: &fields::Values| match component.image {
-        None => fields::version_of(&case.target.fields, &field.component, values)
-            .is_some_and(|version| is_same_chart_version(shown, &version.tag)),
-        Some(_) => values.get(&fields::key(field)).is_some_and(|value| value == shown),
+    let shows_field = |(_, body): &&(&Observed, &Body)| {
+        component.image.is_none() || fields::value_in_spec(field, &body.spec).is_some()
     };
-    let shown: Vec<_> = releases.iter().filter_map(|(object, body)| Some((*object, shown(body)?))).collect();
-    if shown.is_empty() {
-        return by_new_attempts(case, component, releases);
-    }
-    // Other components may have the same place in other HelmReleases, and even the same version.
-    let alike = case.components.iter().filter(|other| other.image.is_some() == component.image.is_some());
+    let showing: Vec<_> = releases.iter().filter(shows_field).collect();
+    let Some((first, _)) = showing.first() else { return by_new_attempts(check, component, releases) };
+    // Other fields may have the same place in other HelmReleases, and even the same version.
+    let alike = check.components.iter().filter(|other| other.image.is_some() == component.image.is_some());
     let alike: Vec<_> = alike.flat_map(|other| &other.fields).filter(|other| other.path == field.path).collect();
-    let is_wanted_by = |value: &str| alike.iter().filter(|other| is(value, other, &case.release.values)).count();
-    let new: Vec<_> = shown.iter().filter(|(_, value)| is(value, field, &case.release.values)).collect();
-    let old = shown.iter().find(|(_, value)| is(value, field, &case.release.replaced) && is_wanted_by(value) == 0);
+    let wanted_by = |release| alike.iter().filter(|other| has(release, other, &check.release.values)).count();
+    let (new, others): (Vec<&(_, _)>, Vec<_>) =
+        showing.iter().copied().partition(|release| has(release, field, &check.release.values));
+    let old = others.iter().find(|release| has(release, field, &check.release.replaced) && wanted_by(release) == 0);
     match (old, new.first()) {
-        (None, Some((object, value))) if new.len() >= is_wanted_by(value) => vec![has(object, component)],
+        (None, Some(release)) if new.len() >= wanted_by(release) => vec![applied(release.0, component)],
         (Some((object, _)), _) => vec![flux::awaits_values(object, component)],
-        _ => vec![flux::awaits_values(first, component)],
+        _ => vec![flux::awaits_values(others.first().map_or(*first, |it| it.0), component)],
     }
 }
 
-/// With `valuesFrom`, all that shows new values is another upgrade. Each changed file needs one.
-fn by_new_attempts(case: &Case<'_>, component: &Component<'_>, releases: &[(&Observed, &Body)]) -> Vec<Row> {
+/// Returns the ConfigMaps and Secrets from which a HelmRelease reads its values, each with its key if `with_keys`.
+fn value_sources(release: &Body, with_keys: bool) -> BTreeSet<[&str; 4]> {
+    let sources = items(&release.spec["valuesFrom"]).iter().map(|source| {
+        let key = if with_keys { text(&source["valuesKey"]) } else { "" };
+        [release.namespace(), text(&source["kind"]), text(&source["name"]), key]
+    });
+    sources.collect()
+}
+
+/// With `valuesFrom`, all that shows new values is another upgrade. Each changed document needs one.
+fn by_new_attempts(check: &ReleaseCheck<'_>, component: &Component<'_>, releases: &[(&Observed, &Body)]) -> Vec<Row> {
     // Nothing is known about the attempts before an adoption.
-    if !case.release.required.contains(component.name) || case.release.is_adopted {
+    if !check.release.required.contains(component.name) || check.release.is_adopted {
         return Vec::new();
     }
-    let (upgraded, others): (Vec<_>, Vec<_>) =
-        releases.iter().map(|(object, _)| *object).partition(|object| case.has_new_attempt(object));
-    let files: BTreeSet<_> = case.changed().map(|changed| &changed.fields[0].file).collect();
-    match others.first().filter(|_| upgraded.len() < files.len()) {
-        Some(object) => vec![flux::awaits_values(object, component)],
-        None => upgraded.into_iter().map(|object| has(object, component)).collect(),
+    let (upgraded, others): (Vec<_>, Vec<_>) = releases.iter().partition(|(object, _)| check.has_new_attempt(object));
+    let changed = check.changed().flat_map(|changed| &changed.fields);
+    let documents: BTreeSet<_> = changed.map(|field| (&field.file, &field.document)).collect();
+    // One that reads all that an upgraded one reads has got new values too. Two components may have a key each.
+    let with_keys = check.changed().count() == 1;
+    let reads_new_values = |(_, other): &&&(&Observed, &Body)| {
+        let mut sources = upgraded.iter().map(|(_, body): &&(_, &Body)| value_sources(body, with_keys));
+        sources.any(|sources| !sources.is_empty() && sources.is_subset(&value_sources(other, with_keys)))
+    };
+    let lagging = others.iter().find(reads_new_values).or(others.first().filter(|_| upgraded.len() < documents.len()));
+    match lagging {
+        Some((object, _)) => vec![flux::awaits_values(object, component)],
+        None => upgraded.iter().map(|(object, _)| applied(object, component)).collect(),
     }
 }
 
-fn kustomization(case: &Case<'_>, component: &Component<'_>, object: &Observed, body: &Body) -> Option<Row> {
+fn kustomization(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &Observed, body: &Body) -> Option<Row> {
     if component.fields.iter().any(|field| fields::is_git_ref(field)) {
-        let has_applied = case.has_fetched(object) == Some(true)
-            && object.synced_revision(case.target) == object.revision(case.target);
-        return has_applied.then(|| has(object, component));
+        let has_applied = check.has_fetched(object) == Some(true)
+            && object.synced_revision(check.target) == object.revision(check.target);
+        return has_applied.then(|| applied(object, component));
     }
     if component.image.is_none() {
-        let applied = text(&body.status["lastAppliedRevision"]);
-        return is_same_chart_version(applied, &component.version.tag).then(|| has(object, component));
+        let revision = text(&body.status["lastAppliedRevision"]);
+        return is_same_chart_version(revision, &component.version.tag).then(|| applied(object, component));
     }
-    if object.sight == Sight::Pods || case.has_fetched(object) != Some(true) {
+    if object.sight == Sight::Pods || check.has_fetched(object) != Some(true) {
         return None;
     }
     let checks_health = body.spec["wait"] == true || !items(&body.spec["healthChecks"]).is_empty();
     let has_helm_release = observe::flux::applied(body).any(|[_, kind, _, _]| kind == "HelmRelease");
     if checks_health && !has_helm_release {
-        return Some(has(object, component));
+        return Some(applied(object, component));
     }
     let remedy = "have an admin run `konfidence setup`, which grants its pods, give it `wait: true`, or observe its workloads and HelmReleases";
     Some(Row::applier(
@@ -139,4 +189,31 @@ fn kustomization(case: &Case<'_>, component: &Component<'_>, object: &Observed, 
         &object.name,
         &format!("does not show whether {} runs; {remedy}", component.label()),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn v15_only_the_digest_of_a_charts_version_is_ignored() {
+        for (installed, wanted, expected) in [
+            ("1.2.0+41", "1.2.0+42", false),
+            ("1.2.0+42", "1.2.0", false),
+            ("1.2.0", "1.2.0+42", false),
+            ("1.2.0+42", "1.2.0+42", true),
+            ("1.2.0+42", "1.2.0_42", true),
+            ("1.2.0_42", "v1.2.0+42", true),
+            ("1.2.0+0123456789ab", "1.2.0", true),
+            ("1.2.0+0123456789ab", "1.2.0+42", false),
+            ("1.2.0+41.0123456789ab", "1.2.0+42", false),
+            ("1.2.0+42.0123456789ab", "1.2.0+42", true),
+        ] {
+            let release = json!({"metadata": {}, "spec": {}, "status": {"history": [{"chartVersion": installed}]}});
+            let release = serde_json::from_value(release).unwrap();
+            assert_eq!(has_installed(&release, wanted, false), expected, "{installed} for {wanted}");
+        }
+    }
 }

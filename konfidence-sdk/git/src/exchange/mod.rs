@@ -1,5 +1,6 @@
 //! The requests to the repository that a record calls for. They run in the background, and are safe to repeat.
 
+mod history;
 mod origin;
 mod proposal;
 
@@ -7,6 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use history::{Branch, Readings};
+use konfidence_sdk_core::internal::eligibility::{Candidate, Histories};
+use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_types::git::GitTarget;
 pub(crate) use origin::Origin;
 pub(crate) use proposal::{Proposal, is_open};
@@ -25,10 +29,12 @@ pub(crate) struct Question {
     pub(crate) target: GitTarget,
     pub(crate) serial: u64,
     pub(crate) pending: Option<Pending>,
-    /// The vector that an app asks for meanwhile. A newer one has the pull request read again before it is replaced.
+    /// The vector that the Stage asks for meanwhile. A newer one has the pull request read again before it is replaced.
     pub(crate) wanted: Option<String>,
-    /// What the status of a pull request is to show.
-    pub(crate) are_gates_open: bool,
+    /// The facts about the version of an open pull request. Its status and its merge follow from them, and from the histories.
+    pub(crate) candidate: Option<Candidate>,
+    /// The earlier stages, whose histories are read too while a version is about to be committed or merged.
+    pub(crate) earlier: Vec<Branch>,
 }
 
 /// One run of a question.
@@ -43,8 +49,14 @@ pub struct Exchange {
     pub(crate) baseline: Option<Baseline>,
     /// A commit with the recorded values, and those. The commit that has changed them is looked for.
     pub(crate) known: Option<(Option<String>, Values)>,
+    /// The histories as the Stages have recorded them.
+    pub(crate) recorded: Histories,
+    /// The versions that the next stages have, and that the stage's own history should reach back to.
+    pub(crate) needed: Vec<Versions>,
     /// The answer of the last run, from which this one takes what cannot have changed.
     pub(crate) last: Option<Arc<Answer>>,
+    /// The files of the earlier stages, whose versions have allowed the pending commit.
+    pub(crate) depends_on: Vec<String>,
     /// Zero for a new question. A repetition may use the head that another stage has fetched.
     pub(crate) max_age: Duration,
 }
@@ -62,6 +74,9 @@ pub(crate) struct Answer {
     pub(crate) proposal: Option<Proposal>,
     /// The commit of another writer that has set the values, if that was found.
     pub(crate) origin: Option<Origin>,
+    pub(crate) readings: Readings,
+    /// Whether the branch has had the pending values, and has lost them again.
+    pub(crate) has_passed_through: bool,
     /// Whether the head is the commit that this run has pushed.
     pub(crate) is_pushed: bool,
     /// Whether a comment marks a field for another updater.
@@ -107,7 +122,11 @@ impl Exchange {
         if let Some(pending) = pending {
             let has_arrived = fields::differing(&target.fields, &answer.values, &pending.release.values).is_empty();
             answer.baseline = self.baseline.clone().filter(|_| pushed.is_some() || !has_arrived);
+            let may_have_arrived = pending.release.phase != Phase::Proposing && answer.head != pending.parent;
+            answer.has_passed_through =
+                !has_arrived && may_have_arrived && self.has_passed_through(git, pending, &answer.head).await;
         }
+        answer.readings = self.read_histories(git, &answer.head).await;
         for revision in &self.revisions {
             answer.earlier.extend(self.values(git, revision).await.map(|values| (revision.clone(), values)));
         }
@@ -152,6 +171,7 @@ impl Exchange {
             author: target.author.as_deref().unwrap_or(AUTHOR).into(),
             message: pending.message.clone(),
             new_branch: (release.phase == Phase::Proposing).then(|| pending.branch.clone()),
+            depends_on: self.depends_on.clone(),
         };
         if release.phase != Phase::Fencing {
             let files = self.files(git, &pending.parent).await?;

@@ -78,6 +78,7 @@ mod tests {
     use std::time::Duration;
 
     use futures::executor::block_on;
+    use konfidence_sdk_core::internal::eligibility::Histories;
     use serde_json::json;
 
     use super::{BTreeSet, Exchange, Question};
@@ -91,11 +92,22 @@ mod tests {
         let target = json!({"url": remote.url, "branch": "main", "fields": fields, "observe": []});
         let target = serde_json::from_value(target).unwrap();
         let mut exchange = Exchange {
-            question: Question { remote, target, serial: 0, pending: None, wanted: None, are_gates_open: true },
+            question: Question {
+                remote,
+                target,
+                serial: 0,
+                pending: None,
+                wanted: None,
+                candidate: None,
+                earlier: Vec::new(),
+            },
             revisions: BTreeSet::new(),
             history_since: None,
             baseline: None,
             known: None,
+            recorded: Histories::default(),
+            needed: Vec::new(),
+            depends_on: Vec::new(),
             last: None,
             max_age: Duration::ZERO,
         };

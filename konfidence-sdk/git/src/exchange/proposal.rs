@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use konfidence_sdk_core::internal::eligibility::{Histories, objections};
+
 use super::{Exchange, Question};
 use crate::record::Pending;
 use crate::{Git, GitError, PullRequest, PullRequestState, fields};
@@ -17,9 +19,23 @@ pub(crate) struct Proposal {
     /// `None`: that was not looked at.
     content: Option<Content>,
     /// The status that its head is known to have.
-    shown: Option<bool>,
+    shown: Option<Status>,
     /// What a person should know while it waits.
     pub(crate) remark: Option<String>,
+}
+
+#[cfg(test)]
+impl Proposal {
+    pub(crate) fn of(request: PullRequest) -> Self {
+        Self { request, is_deleted: false, pushed: None, content: None, shown: None, remark: None }
+    }
+}
+
+/// The status `konfidence/gates`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Status {
+    Open,
+    Closed { reason: String },
 }
 
 /// What the head of a pull request would bring to the branch.
@@ -59,11 +75,32 @@ impl Exchange {
     /// Returns the last state of a pull request about which the host is not asked this time. Hundreds of open ones would use
     /// up its rate limit, and a merge shows on the branch.
     pub(crate) fn resting_proposal(&self) -> Option<&Proposal> {
-        let Question { target, are_gates_open, .. } = &self.question;
+        let target = &self.question.target;
         let last =
             self.last.as_ref().filter(|_| target.app.is_some() && !target.auto_merge && !self.max_age.is_zero())?;
         let is_resting = last.repetitions > RESTING && last.repetitions % RESTING != 0;
-        last.proposal.as_ref().filter(|proposal| is_resting && (*are_gates_open || proposal.shown == Some(false)))
+        last.proposal.as_ref().filter(|proposal| {
+            is_resting && {
+                let status = self.status(proposal.content, &self.known_histories());
+                // A token may lack the permission for statuses, which matters only while the gates are closed.
+                proposal.shown.as_ref().map_or(status == Status::Open, |shown| *shown == status)
+            }
+        })
+    }
+
+    fn known_histories(&self) -> Histories {
+        self.last.as_ref().map_or(self.recorded.clone(), |last| last.readings.over(self.recorded.clone()))
+    }
+
+    fn status(&self, content: Option<Content>, histories: &Histories) -> Status {
+        if content == Some(Content::OtherVersions) {
+            return Status::Closed { reason: "another writer has pushed other versions to it".into() };
+        }
+        let Some(candidate) = &self.question.candidate else {
+            return Status::Closed { reason: "its version has not been checked".into() };
+        };
+        let first = objections(candidate, histories).into_iter().next();
+        first.map_or(Status::Open, |objection| Status::Closed { reason: objection.text })
     }
 
     /// Closes the pull request, if there is one.
@@ -116,9 +153,12 @@ impl Exchange {
             Some(content) => content,
             None => self.content(git, pending, &request.head).await?,
         };
-        let mut proposal =
-            Proposal { content: Some(content), shown: known.and_then(|last| last.shown), ..Proposal::new(request) };
-        self.show_gates(git, &mut proposal, content).await;
+        let mut proposal = Proposal {
+            content: Some(content),
+            shown: known.and_then(|last| last.shown.clone()),
+            ..Proposal::new(request)
+        };
+        self.show_gates(git, &mut proposal).await?;
         if proposal.remark.is_none() && self.question.target.auto_merge {
             proposal.remark = self.merge(git, pending, &proposal.request, content).await;
         }
@@ -151,26 +191,34 @@ impl Exchange {
         Ok(Content::More)
     }
 
-    /// Gives the head its status. A failure is repeated by the next run, and holds nothing up, because a token may lack that permission.
-    async fn show_gates(&self, git: &dyn Git, proposal: &mut Proposal, content: Content) {
+    /// Gives the head its status. If the host refuses that, the next run repeats it, because a token may lack that permission.
+    async fn show_gates(&self, git: &dyn Git, proposal: &mut Proposal) -> Result<(), GitError> {
         let remote = &self.question.remote;
-        let may_merge = self.question.are_gates_open && content != Content::OtherVersions;
+        let mut status = self.status(proposal.content, &self.known_histories());
+        if status == Status::Open && proposal.shown != Some(Status::Open) {
+            let head = git.head(remote, self.max_age).await?;
+            status = self.status(proposal.content, &self.newest_histories(git, &head).await);
+        }
         let mut failure = None;
-        if proposal.shown != Some(may_merge) {
-            failure = git.show_gates(remote, &proposal.request.head, may_merge).await.err();
-            proposal.shown = failure.is_none().then_some(may_merge);
+        if proposal.shown.as_ref() != Some(&status) {
+            let head = &proposal.request.head;
+            let shown = match &status {
+                Status::Open => git.show_gates(remote, head, true).await,
+                Status::Closed { reason } => git.show_closed_gates(remote, head, reason).await,
+            };
+            failure = shown.err();
+            proposal.shown = failure.is_none().then(|| status.clone());
         }
-        if may_merge {
-            return;
-        }
+        let Status::Closed { reason } = status else { return Ok(()) };
         let failure = git.cancel_auto_merge(remote, &proposal.request).await.err().or(failure);
-        let cause = if content == Content::OtherVersions {
-            "another writer has pushed other versions to it, so undo that or close it"
-        } else {
-            "a gate has closed, so do not merge it yet"
-        };
+        let has_other_versions = proposal.content == Some(Content::OtherVersions);
+        let cause = format!(
+            "{reason}, so {}",
+            if has_other_versions { "undo that or close it" } else { "do not merge it yet" }
+        );
         proposal.remark =
-            Some(failure.map_or(cause.into(), |why| format!("{cause}; the host could not be told: {why}")));
+            Some(failure.map_or(cause.clone(), |why| format!("{cause}; the host could not be told: {why}")));
+        Ok(())
     }
 
     /// Asks for the merge, and returns why that has not happened.
@@ -183,9 +231,11 @@ impl Exchange {
             return Some("another writer has pushed to it, so merge it by hand".into());
         }
         // A merge after a person's edit would mix versions that no gate has seen. The next decision closes it.
-        let values = self.values(git, &git.head(remote, Duration::ZERO).await.ok()?).await.ok()?;
+        let head = git.head(remote, Duration::ZERO).await.ok()?;
+        let values = self.values(git, &head).await.ok()?;
         if request.state != PullRequestState::Open
             || !fields::differing(&target.fields, &values, &pending.release.replaced).is_empty()
+            || self.status(Some(content), &self.newest_histories(git, &head).await) != Status::Open
         {
             return None;
         }

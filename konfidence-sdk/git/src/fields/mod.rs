@@ -124,6 +124,23 @@ pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: b
     Ok((values, has_updater))
 }
 
+/// Returns the versions in an earlier revision of the files. A component that cannot be read there is left out.
+pub(crate) fn versions_in(fields: &[GitField], files: &Files) -> Versions {
+    let values = fields.iter().filter_map(|field| {
+        let text = text_of(field, files).ok()?;
+        Some((key(field), text[locate(field, text).ok()?.span].to_owned()))
+    });
+    let values: Values = values.collect();
+    let names = fields.iter().map(|field| &field.component);
+    let is_whole = |name: &&String| fields.iter().all(|it| it.component != **name || values.contains_key(&key(it)));
+    names.filter(is_whole).filter_map(|name| Some((name.clone(), version_of(fields, name, &values)?))).collect()
+}
+
+/// Returns the files that hold the fields.
+pub(crate) fn files(fields: &[GitField]) -> Vec<String> {
+    Vec::from_iter(fields.iter().map(|field| field.file.clone()).collect::<BTreeSet<_>>())
+}
+
 /// Returns the files that change if the fields get these values.
 pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Result<Files, Fault> {
     let mut changed = Files::new();

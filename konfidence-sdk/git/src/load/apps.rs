@@ -11,16 +11,14 @@ use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
 use super::{Read, View};
-use crate::grants::{Grants, SharedGrants};
+use crate::grants::SharedGrants;
 use crate::observe::Name;
 use crate::observe::apps::{self, Kubeconfigs, OWN_CLUSTER, clusters_of};
 use crate::{GitReleases, Memory};
 
 pub(crate) struct App {
-    pub(crate) landscape: String,
     pub(crate) in_git: InGit,
-    /// The Landscape from which it is promoted, and what git has had there. Both are empty in a first stage.
-    pub(crate) source_name: String,
+    /// What git has had in its source. It is empty in a first stage.
     pub(crate) source: InGit,
     /// A sentence about each cluster that cannot be read.
     pub(crate) lost: Vec<String>,
@@ -31,6 +29,20 @@ pub(crate) struct App {
 }
 
 impl App {
+    /// Returns what is known before any cluster is read.
+    pub(super) fn new(domain: &GitReleases, view: &View) -> Self {
+        let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
+        Self {
+            in_git: InGit::of(&*view.stage),
+            source: source.map(InGit::of).unwrap_or_default(),
+            lost: Vec::new(),
+            is_connecting: false,
+            kubeconfigs: Kubeconfigs::new(),
+            grants: domain.grants.clone(),
+            interval: domain.interval,
+        }
+    }
+
     /// Returns the start of the next round after `time`. All apps poll at these times, so that they share one fetch.
     pub(crate) fn next_round(&self, time: Timestamp) -> Timestamp {
         let length = self.interval.as_secs();
@@ -47,14 +59,10 @@ fn observes(target: &GitTarget, name: &Name) -> bool {
 pub(super) fn complete(
     domain: &GitReleases,
     view: &mut View,
-    grants: &Grants,
     kubeconfigs: Kubeconfigs,
     is_granted: &(dyn Fn(&str) -> bool + Sync),
 ) {
     let name = view.stage.name_any();
-    let source_name = view.target.app.as_ref().and_then(|app| app.source.clone()).unwrap_or_default();
-    let source = view.siblings.iter().find(|sibling| sibling.name == source_name);
-    let source = source.and_then(|sibling| sibling.stage.as_deref()).map(InGit::of);
     let sighting = apps::observe(domain.clusters.as_deref(), &kubeconfigs, &name, &view.target, is_granted);
     view.observed = sighting.observed;
     for object in &mut view.observed {
@@ -62,17 +70,11 @@ pub(super) fn complete(
             view.siblings.iter().find(|it| it.target.as_ref().is_some_and(|other| observes(other, &object.name)));
         object.shared_with = rival.map(|sibling| sibling.name.clone());
     }
-    view.app = Some(App {
-        landscape: grants.landscape.clone(),
-        in_git: InGit::of(&*view.stage),
-        source_name,
-        source: source.unwrap_or_default(),
-        lost: sighting.lost,
-        is_connecting: sighting.is_connecting,
-        kubeconfigs,
-        grants: domain.grants.clone(),
-        interval: domain.interval,
-    });
+    if let Some(app) = &mut view.app {
+        app.lost = sighting.lost;
+        app.is_connecting = sighting.is_connecting;
+        app.kubeconfigs = kubeconfigs;
+    }
 }
 
 /// Returns the promotion of the wanted vector until git has that. What is read of it does not change once it has started.

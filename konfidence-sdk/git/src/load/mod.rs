@@ -1,11 +1,13 @@
 //! All that a decision on one Stage reads.
 
 pub(crate) mod apps;
+pub(crate) mod source;
 
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
+use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::marks::{
     AUTOMATIC, Abort, CLEARANCE, Marked, REQUESTED_BY, ROLLBACK, wanted_generation,
 };
@@ -44,7 +46,7 @@ pub struct Snapshot(pub(crate) Option<Box<View>>);
 
 /// A vector on a Stage.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Placed {
+pub(crate) struct StageVector {
     pub(crate) id: String,
     pub(crate) vector: String,
 }
@@ -53,17 +55,20 @@ pub(crate) struct Placed {
 pub(crate) struct Sibling {
     pub(crate) name: String,
     namespace: String,
+    deployment_target: Option<Arc<DeploymentTarget>>,
     pub(crate) target: Option<GitTarget>,
     pub(crate) stage: Option<Arc<DeliveredStage>>,
 }
 
 pub(crate) struct View {
     pub(crate) stage: Arc<DeliveredStage>,
-    pub(crate) holder: Arc<DeploymentTarget>,
+    pub(crate) deployment_target: Arc<DeploymentTarget>,
     pub(crate) target: GitTarget,
     pub(crate) record: Record,
-    pub(crate) wanted: Placed,
-    pub(crate) active: Option<Placed>,
+    /// Why the stored record does not parse. `record` is then empty, and nothing may be decided on it.
+    pub(crate) record_fault: Option<String>,
+    pub(crate) wanted: StageVector,
+    pub(crate) active: Option<StageVector>,
     pub(crate) deployments: Vec<Arc<VectorDeployment>>,
     /// The project's name in the prefixes of registries.
     pub(crate) project: String,
@@ -72,6 +77,9 @@ pub(crate) struct View {
     pub(crate) siblings: Vec<Sibling>,
     pub(crate) observed: Vec<Observed>,
     pub(crate) app: Option<apps::App>,
+    /// The Stage's Landscape.
+    pub(crate) landscape: String,
+    pub(crate) source: source::Source,
     /// The promotion that has written the wanted vector.
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     /// The source of that promotion, if that is a template which records tags.
@@ -89,12 +97,18 @@ impl View {
 
     /// Returns how a command names the Stage.
     pub(crate) fn name(&self) -> String {
-        self.app.as_ref().map_or(self.stage.name_any(), |app| format!("{}/{}", app.landscape, self.stage.name_any()))
+        let name = self.stage.name_any();
+        if self.app.is_some() { format!("{}/{name}", self.landscape) } else { name }
     }
 
     /// Returns whether the wanted vector is another writer's, which is never committed (V30).
     pub(crate) fn is_adoption(&self) -> bool {
         self.app.is_some() && self.stage.has(&ADOPTED)
+    }
+
+    /// Returns whether a cluster of the stage or of its source has neither answered nor failed to yet.
+    pub(crate) fn is_connecting(&self) -> bool {
+        self.source.is_connecting || self.app.as_ref().is_some_and(|app| app.is_connecting)
     }
 
     /// Returns why a cluster cannot be read.
@@ -126,6 +140,12 @@ impl View {
         by_hand.is_some_and(|it| {
             it.has(&ROLLBACK) || it.has(&REQUESTED_BY) || it.annotations().contains_key(annotation::OVERRULES)
         })
+    }
+
+    /// Returns the versions that git has had, as they were last recorded.
+    pub(crate) fn history(&self) -> VersionHistory {
+        let recorded = self.record.history.clone();
+        recorded.unwrap_or_else(|| VersionHistory { upstream: Vec::new(), ..VersionHistory::of(&*self.stage) })
     }
 
     /// Returns the comment with which the wanted vector was approved.
@@ -163,12 +183,15 @@ pub(crate) async fn load(
     let Some(stage) = read.get(key).await?.present().cloned() else { return Ok(None) };
     let targets = targets_of(read, &*stage).await?;
     let Some(listed) = git_target(&targets) else { return Ok(None) };
-    let Some(holder) = read.get(&Key::of(listed)).await?.present().cloned() else { return Ok(None) };
-    let mut target = holder.spec.git.clone().unwrap_or_default();
+    let Some(deployment_target) = read.get(&Key::of(listed)).await?.present().cloned() else { return Ok(None) };
+    let mut target = deployment_target.spec.git.clone().unwrap_or_default();
     if stage.spec.vector.is_empty() && target.app.is_none() {
         return Ok(None);
     }
-    let record = Record::of(&holder);
+    let (record, record_fault) = match Record::parse(&deployment_target) {
+        Ok(record) => (record, None),
+        Err(why) => (Record::default(), Some(why.to_string())),
+    };
     evidence::learning::complete(&mut target, &record.images);
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
     let generation =
@@ -190,8 +213,12 @@ pub(crate) async fn load(
     };
     let opened = access.clone().and_then(|access| grants.open(access));
     let mut view = View {
-        wanted: Placed { id: vector_id(key.name(), &stage.spec.vector, generation), vector: stage.spec.vector.clone() },
-        active: active.map(|active| Placed { id: active.vector_deployment.clone(), vector: active.vector.clone() }),
+        wanted: StageVector {
+            id: vector_id(key.name(), &stage.spec.vector, generation),
+            vector: stage.spec.vector.clone(),
+        },
+        active: active
+            .map(|active| StageVector { id: active.vector_deployment.clone(), vector: active.vector.clone() }),
         deployments: deployments(read, key).await?,
         project: grants.project.clone(),
         promotion: None,
@@ -203,21 +230,26 @@ pub(crate) async fn load(
         siblings: siblings(read, &grants, target.app.as_ref().map(|_| key.name())).await?,
         observed: Vec::new(),
         app: None,
+        landscape: grants.landscape.clone(),
+        source: source::Source::default(),
+        record_fault,
         record,
         stage,
-        holder,
+        deployment_target,
         target,
     };
+    view.app = view.target.app.is_some().then(|| apps::App::new(domain, &view));
     let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(Box::new(view))) };
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
     if view.target.app.is_some() {
-        apps::complete(domain, &mut view, &grants, kubeconfigs, &is_granted);
+        apps::complete(domain, &mut view, kubeconfigs, &is_granted);
         view.promotion = apps::promotion(read, &view, &grants.parent, memory).await?;
     } else {
         let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
         view.observed = observe(observer, &view.target, &view.siblings).await?;
         add_promotion(read, &mut view, &grants.parent).await?;
     }
+    view.source = source::load(domain, read, &view, &grants).await?;
     Ok(Some(Box::new(view)))
 }
 
@@ -246,19 +278,16 @@ async fn add_promotion(read: &Read<'_>, view: &mut View, project: &str) -> Resul
 async fn siblings(read: &Read<'_>, grants: &Grants, app: Option<&str>) -> Result<Vec<Sibling>, StoreError> {
     let mut all = Vec::new();
     for (name, namespace) in &grants.others {
-        let target = match app {
-            Some(app) => read
-                .get(&Key::<DeploymentTarget>::new(namespace, app))
-                .await?
-                .present()
-                .and_then(|holder| holder.spec.git.clone()),
-            None => git_target(&read.list(&Query::within(namespace)).await?).and_then(|holder| holder.spec.git.clone()),
+        let deployment_target = match app {
+            Some(app) => read.get(&Key::<DeploymentTarget>::new(namespace, app)).await?.present().cloned(),
+            None => git_target(&read.list(&Query::within(namespace)).await?).cloned().map(Arc::new),
         };
+        let target = deployment_target.as_ref().and_then(|found| found.spec.git.clone());
         let stage = match app {
             Some(app) => read.get(&Key::<DeliveredStage>::new(namespace, app)).await?.present().cloned(),
             None => read.list(&Query::<DeliveredStage>::within(namespace)).await?.items.pop(),
         };
-        all.push(Sibling { name: name.clone(), namespace: namespace.clone(), target, stage });
+        all.push(Sibling { name: name.clone(), namespace: namespace.clone(), deployment_target, target, stage });
     }
     Ok(all)
 }

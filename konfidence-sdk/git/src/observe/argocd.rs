@@ -10,14 +10,14 @@ use crate::access::identity;
 use crate::record::{Before, Health};
 
 /// Returns the sources of a spec, of what was compared, or of a sync's result.
-pub(crate) fn sources(holder: &Value) -> &[Value] {
-    Some(items(&holder["sources"]))
+pub(crate) fn sources(parent: &Value) -> &[Value] {
+    Some(items(&parent["sources"]))
         .filter(|sources| !sources.is_empty())
-        .unwrap_or(std::slice::from_ref(&holder["source"]))
+        .unwrap_or(std::slice::from_ref(&parent["source"]))
 }
 
-/// Returns the revision in `holder` of the source that follows our branch.
-pub(super) fn revision<'a>(application: &Body, holder: &'a Value, target: &GitTarget) -> Option<&'a str> {
+/// Returns the revision in `parent` of the source that follows our branch.
+pub(super) fn revision<'a>(application: &Body, parent: &'a Value, target: &GitTarget) -> Option<&'a str> {
     let following = |branches: &[&str]| {
         sources(&application.spec).iter().position(|source| {
             let branch = text(&source["targetRevision"]).trim_start_matches("refs/heads/");
@@ -26,7 +26,7 @@ pub(super) fn revision<'a>(application: &Body, holder: &'a Value, target: &GitTa
     };
     // `HEAD` is our branch only if no source names that. A chart at `HEAD` may get its values from another branch.
     let index = following(&[&target.branch]).or_else(|| following(&["", "HEAD"]))?;
-    Some(text(holder["revisions"].get(index).unwrap_or(&holder["revision"])))
+    Some(text(parent["revisions"].get(index).unwrap_or(&parent["revision"])))
 }
 
 pub(crate) fn operation(application: &Body) -> &Value {

@@ -205,7 +205,7 @@ pub(crate) fn condition<'a>(body: &'a Body, type_: &str) -> &'a Value {
 }
 
 /// Returns the `message` of another program as one line after a colon, or nothing.
-pub(crate) fn cause(holder: &Value) -> String {
-    let message = text(&holder["message"]).split_whitespace().collect::<Vec<_>>().join(" ");
+pub(crate) fn cause(parent: &Value) -> String {
+    let message = text(&parent["message"]).split_whitespace().collect::<Vec<_>>().join(" ");
     if message.is_empty() { message } else { format!(": {}", foreign(&message)) }
 }

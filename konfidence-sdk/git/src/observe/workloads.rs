@@ -97,7 +97,7 @@ impl Pod {
 impl Workload {
     /// `pods` are all those of its namespace.
     pub(super) fn new(name: WorkloadName, body: &Body, pods: &[Body]) -> Self {
-        let holder = if name.kind == WorkloadKind::CronJob { &body.spec["jobTemplate"]["spec"] } else { &body.spec };
+        let parent = if name.kind == WorkloadKind::CronJob { &body.spec["jobTemplate"]["spec"] } else { &body.spec };
         let annotations = body.metadata.annotations.iter().flatten();
         let progress = progress(name.kind, body);
         let mut own: Vec<_> =
@@ -110,7 +110,7 @@ impl Workload {
         Self {
             cluster: String::new(),
             uid: body.metadata.uid.clone(),
-            images: images(&holder["template"]["spec"]),
+            images: images(&parent["template"]["spec"]),
             is_hook: annotations
                 .map(|(key, _)| key)
                 .any(|key| key == "helm.sh/hook" || key == "argocd.argoproj.io/hook"),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Commit, Files, Git, GitError, PullRequestState, Remote};
+use super::{Commit, Files, Git, GitError, HistoryRequest, HistoryStart, PullRequestState, Remote};
 
 /// Tests `git` on a scratch repository, whose branch has the file `conformance/values.yaml`. It pushes to that.
 ///
@@ -34,7 +34,7 @@ pub async fn check_conformance(git: &dyn Git, remote: &Remote) -> Result<(), Git
         files: [(paths[0].clone(), text.into())].into(),
         author: "Test <test@example.com>".into(),
         message: "A title\n\nA body".into(),
-        new_branch: None,
+        ..Commit::default()
     };
     let second = git.push(remote, &commit).await?.unwrap_or_default();
     assert_eq!(git.head(remote, Duration::ZERO).await?, second, "a push moves the head");
@@ -55,6 +55,21 @@ pub async fn check_conformance(git: &dyn Git, remote: &Remote) -> Result<(), Git
         assert_eq!(log, expected, "the history is newest first, and names the changed files");
     }
 
+    let mut request =
+        HistoryRequest { head: commit.parent.clone(), since: Some(first), paths: paths[..1].into(), is_deep: false };
+    if let Some(history) = git.history(remote, &request).await? {
+        let changed = (second, Files::from([(paths[0].clone(), text.into())]));
+        assert_eq!(
+            (history.start, history.revisions),
+            (HistoryStart::Since, vec![changed.clone()]),
+            "only changes count"
+        );
+        request.since = None;
+        let whole = git.history(remote, &request).await?.unwrap_or_default().revisions;
+        let [.., (_, earlier), last] = &whole[..] else { unreachable!("the file has had two texts: {whole:?}") };
+        assert_eq!((&earlier[&paths[0]], last), (&before[&paths[0]], &changed), "the oldest revision comes first");
+    }
+
     let branch = "konfidence/conformance";
     commit.new_branch = Some(branch.into());
     commit.files.insert(paths[0].clone(), "tag: c".into());
@@ -65,6 +80,7 @@ pub async fn check_conformance(git: &dyn Git, remote: &Remote) -> Result<(), Git
     let request = git.open(remote, branch, &commit.message).await?;
     assert_eq!(Some(&request.head), proposed.as_ref());
     git.show_gates(remote, &request.head, true).await?;
+    git.show_closed_gates(remote, &request.head, &"a long reason ".repeat(30)).await?;
     git.close(remote, request.number).await?;
     for number in [None, Some(request.number)] {
         assert_eq!(

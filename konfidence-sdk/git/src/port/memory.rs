@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::{Commit, Files, Git, GitError, LoggedCommit, PullRequest, PullRequestState, Remote};
+use super::{
+    Commit, FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, LoggedCommit, PullRequest,
+    PullRequestState, Remote,
+};
 
 /// One repository in memory, which answers for every URL. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -54,7 +57,7 @@ impl MemoryGit {
         let parent = repository.heads.get(branch).cloned().unwrap_or_default();
         let files = [(path.into(), text.into())].into();
         let message = format!("change {path}");
-        repository.commit(branch, &Commit { parent, files, author: "someone".into(), message, new_branch: None })
+        repository.commit(branch, &Commit { parent, files, author: "someone".into(), message, ..Commit::default() })
     }
 
     /// Returns the text of a file at the head of `branch`.
@@ -114,6 +117,25 @@ impl Git for MemoryGit {
         let repository = self.lock();
         let known: Vec<_> = repository.ancestry(from).collect();
         Ok(repository.ancestry(to).take_while(|commit| !known.contains(commit)).take(50).cloned().collect())
+    }
+
+    async fn history(&self, _: &Remote, request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
+        let repository = self.lock();
+        repository.trees.get(&request.head).ok_or_else(|| missing("commit", &request.head))?;
+        let mut history = FileHistory { revisions: Vec::new(), start: HistoryStart::Root };
+        for commit in repository.ancestry(&request.head) {
+            if request.since.as_ref() == Some(&commit.id) {
+                history.start = HistoryStart::Since;
+                break;
+            }
+            if commit.files.iter().any(|file| request.paths.contains(file)) {
+                let tree = &repository.trees[&commit.id];
+                let files = request.paths.iter().filter_map(|path| Some((path.clone(), tree.get(path)?.clone())));
+                history.revisions.push((commit.id.clone(), files.collect()));
+            }
+        }
+        history.revisions.reverse();
+        Ok(Some(history))
     }
 
     async fn pull_request(&self, _: &Remote, branch: &str, _: Option<u64>) -> Result<Option<PullRequest>, GitError> {

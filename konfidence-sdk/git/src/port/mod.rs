@@ -75,6 +75,8 @@ pub struct Commit {
     pub message: String,
     /// The branch that it begins, for a pull request. `None`: it continues the remote's branch.
     pub new_branch: Option<String>,
+    /// Further files on which its decision rests. It must not be pushed on top of a commit that changes one of them.
+    pub depends_on: Vec<String>,
 }
 
 /// A pull request, which GitLab calls a merge request.
@@ -128,6 +130,43 @@ pub struct LoggedCommit {
     pub files: Vec<String>,
 }
 
+/// What [`Git::history`] is asked for.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HistoryRequest {
+    /// The commit at which the history ends.
+    pub head: String,
+    /// The commit after which it begins, if that is among the first parents of `head`.
+    pub since: Option<String>,
+    /// The files.
+    pub paths: Vec<String>,
+    /// Whether the usual limits have proved too small, so that the implementation should go back as far as it may.
+    pub is_deep: bool,
+}
+
+/// What some files have been along the first parents of a commit.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FileHistory {
+    /// Each commit that changes one of the files, with the texts of all of them. The oldest comes first.
+    pub revisions: Vec<(String, Files)>,
+    /// Where it begins.
+    pub start: HistoryStart,
+}
+
+/// Where a [`FileHistory`] begins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum HistoryStart {
+    /// After the commit `since` of the request.
+    Since,
+    /// At the repository's first commit.
+    Root,
+    /// At a limit of the implementation. The first revision then has the oldest texts that are known.
+    #[default]
+    Cut,
+}
+
 /// A failed request. Its text names the cause and the remedy, and has no credentials.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -165,6 +204,13 @@ pub trait Git: Send + Sync + 'static {
     /// Returns the commits that `to` has and `from` lacks, newest first, and at most fifty.
     async fn log(&self, remote: &Remote, _from: &str, _to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         Err(GitError::Refused(format!("the history of {} cannot be read", remote.url)))
+    }
+
+    /// Returns what files have been along the first parents of a commit.
+    ///
+    /// The default returns `None`. The rules then use the versions that they have recorded, and miss what git had between two reads.
+    async fn history(&self, _remote: &Remote, _request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
+        Ok(None)
     }
 
     /// Returns the pull request from `branch` into the remote's branch, in any state. `number` is given once it is known.
@@ -212,4 +258,9 @@ pub trait Git: Send + Sync + 'static {
 
     /// Shows on `commit` whether the gates of its stage are open.
     async fn show_gates(&self, remote: &Remote, commit: &str, are_open: bool) -> Result<(), GitError>;
+
+    /// Shows on `commit` that it must not be merged now, and why. By default the reason is left out.
+    async fn show_closed_gates(&self, remote: &Remote, commit: &str, _reason: &str) -> Result<(), GitError> {
+        self.show_gates(remote, commit, false).await
+    }
 }

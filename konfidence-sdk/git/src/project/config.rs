@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use konfidence_sdk_base::document::{self, Mistake, read_names, read_stages};
 use konfidence_sdk_core::registry::Reference;
-use konfidence_types::GoDuration;
 use konfidence_types::git::{GitField, GitTarget};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::naming::is_unversioned;
-use crate::fault::Fault;
+use super::stages::{StageReader, stage_entry};
 use crate::{access, fields};
 
 /// Stands in `components` for a chart whose version CI or a person names.
@@ -19,7 +18,7 @@ pub(super) const CHART: &str = "chart";
 
 /// A project that is released by commits to its own repository.
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[schemars(inline)]
 struct File {
     /// The namespace with the flows and policies of the project.
@@ -39,6 +38,9 @@ struct File {
     /// The users who may push besides the account `konfidence-pusher`, such as the OpenID subjects of CI jobs.
     #[serde(default, deserialize_with = "read_names")]
     pushers: Vec<String>,
+    /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: no.
+    #[serde(default)]
+    require_running_pod: bool,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -77,9 +79,7 @@ pub(super) enum Names {
     Several(Vec<String>),
 }
 
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-struct GitStage {
+stage_entry!(GitStage {
     /// The Applications that apply it, as `NAMESPACE/NAME`.
     #[serde(default, deserialize_with = "read_names")]
     #[schemars(with = "Names")]
@@ -92,22 +92,7 @@ struct GitStage {
     #[serde(default)]
     #[schemars(with = "Vec<GitField>")]
     fields: Vec<BTreeMap<String, Value>>,
-    /// Its branch. Absent: `git.branch`.
-    branch: Option<String>,
-    /// The earlier stage whose vectors it gets. Absent: the stage before it.
-    from: Option<String>,
-    /// Whether a person approves each vector. Absent: yes, except for the first stage.
-    approval: Option<bool>,
-    /// Whether a release is a pull request, and no direct commit.
-    #[serde(default)]
-    pull_request: bool,
-    /// Whether Konfidence merges that pull request when the host allows it.
-    #[serde(default)]
-    auto_merge: bool,
-    /// How long a release may take after its commit, such as `10m`.
-    #[schemars(with = "Option<String>")]
-    timeout: Option<GoDuration>,
-}
+} approval: "Whether a person approves each vector. Absent: yes, except for the first stage.");
 
 /// A checked `konfidence.yaml`.
 pub struct Project {
@@ -130,8 +115,6 @@ pub struct Stage {
     pub name: String,
     /// Its place in git.
     pub target: GitTarget,
-    pub(super) source: Option<String>,
-    pub(super) needs_approval: bool,
 }
 
 impl Stage {
@@ -177,38 +160,21 @@ impl File {
         Ok(field)
     }
 
-    fn stage(&self, name: &str, entry: &GitStage, earlier: &[Stage]) -> Result<Stage, Mistake> {
+    fn stage(&self, name: &str, entry: &GitStage, mut target: GitTarget, earlier: &[Stage]) -> Result<Stage, Mistake> {
         let place = format!("stages.{name}");
-        require_name("stages", name)?;
-        if earlier.iter().any(|stage| stage.name == name) {
-            return Err(Mistake::new(place, "the file has this stage twice; remove one"));
-        }
-        if let Some(source) = entry.from.as_ref().filter(|source| earlier.iter().all(|stage| stage.name != **source)) {
-            return Err(Mistake::new(format!("{place}.from"), format!("{source} is no stage above it; name one")));
-        }
-        let mut target = self.git.target(entry.branch.as_ref());
-        target.pull_request = entry.pull_request || entry.auto_merge;
-        target.auto_merge = entry.auto_merge;
-        target.timeout = entry.timeout;
         target.observe.extend(entry.argocd.iter().map(|name| format!("Application/{name}")));
         target.observe.extend(entry.flux.clone());
         for (index, field) in entry.fields.iter().enumerate() {
             target.fields.push(self.field(&format!("{place}.fields[{index}]"), field)?);
         }
-        access::validate(&target).map_err(|fault| match fault {
-            Fault::Repository(key, why) if key != "branch" || entry.branch.is_none() => {
-                Mistake::new(format!("git.{key}"), why)
-            }
-            fault => Mistake::new(&place, fault),
-        })?;
+        access::validate(&target).map_err(|fault| Mistake::new(&place, fault))?;
         for other in earlier {
             if let Some(shared) = access::shared_field(&target, &other.target).map(fields::key) {
                 let why = format!("it shares `{shared}` with {}; give each stage a value of its own", other.name);
                 return Err(Mistake::new(place, why));
             }
         }
-        let source = entry.from.clone().or(earlier.last().map(|last| last.name.clone()));
-        Ok(Stage { name: name.into(), target, needs_approval: entry.approval.unwrap_or(source.is_some()), source })
+        Ok(Stage { name: name.into(), target })
     }
 }
 
@@ -234,8 +200,15 @@ impl Project {
         require_name("project", &file.project)?;
         file.components.keys().try_for_each(|name| require_name("components", name))?;
         let mut stages = Vec::new();
+        let mut reader = StageReader {
+            project: &file.project,
+            git: &file.git,
+            requires_running_pod: file.require_running_pod,
+            merge_is_approval: false,
+            earlier: Vec::new(),
+        };
         for (name, entry) in &file.stages {
-            stages.push(file.stage(name, entry, &stages)?);
+            stages.push(file.stage(name, entry, reader.read(name, &entry.settings())?, &stages)?);
         }
         if let Some(stage) = stages.iter().find(|stage| stage.own_objects(&stages).next().is_none()) {
             let why = "it observes only what another stage observes too; name an object of its own";

@@ -26,7 +26,7 @@ pub fn replaced_hotfixes(
     vector: &str,
 ) -> Vec<ReplacedHotfix> {
     let (record, Some(git)) = (Record::of(target), &target.spec.git) else { return Vec::new() };
-    let recorded = |holder| Record::of(holder).versions.remove(vector);
+    let recorded = |deployment_target| Record::of(deployment_target).versions.remove(vector);
     let versions = versions_in_name(vector).or_else(|| source.into_iter().chain([target]).find_map(recorded));
     let committed = record.committed.map(|release| release.values).unwrap_or_default();
     let present = record.edit.map_or_else(|| committed.clone(), |edit| edit.values);

@@ -7,6 +7,7 @@ mod hotfixes;
 mod naming;
 mod objects;
 mod proposal;
+mod stages;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +26,7 @@ pub use objects::{TEMPLATE, flow_to};
 pub use proposal::{StageFiles, propose};
 
 pub use crate::access::credentials;
-use crate::evidence::{self, Case, State};
+use crate::evidence::{self, ReleaseCheck, State};
 use crate::observe::Name;
 use crate::observe::read::Observer;
 use crate::record::{Phase, Record, Release};
@@ -36,7 +37,7 @@ use crate::{Files, Git, GitStore, Remote, access, fields, load};
 pub mod internal {
     pub use super::appliers::Appliers;
     pub use super::apps::*;
-    pub use crate::review::{Placed, Review, Run, review, warnings_of_versions};
+    pub use crate::review::{LandscapeStage, Review, Run, review, warnings_of_versions};
     pub use konfidence_sdk_core::internal::provenance;
 }
 
@@ -64,11 +65,11 @@ impl<'a> Checkout<'a> {
 }
 
 /// Returns the fields that a release of `versions` would change, each with its recorded and its new value.
-pub fn diff(holder: &DeploymentTarget, versions: &Versions) -> Result<Vec<String>, String> {
-    let record = Record::of(holder);
+pub fn diff(deployment_target: &DeploymentTarget, versions: &Versions) -> Result<Vec<String>, String> {
+    let record = Record::of(deployment_target);
     let now = record.edit.map(|edit| edit.values).or(record.committed.map(|release| release.values));
     let (now, target) = now
-        .zip(holder.spec.git.as_ref())
+        .zip(deployment_target.spec.git.as_ref())
         .ok_or("the stage's fields have not been read yet; see `konfidence status`")?;
     let next = fields::render(&target.fields, versions)?;
     let keys = fields::differing(&target.fields, &now, &next).into_iter().map(fields::key);
@@ -86,10 +87,10 @@ pub async fn examine(
     target: &GitTarget,
 ) -> Result<Vec<Result<String, String>>, StoreError> {
     let release = Release { phase: Phase::Running, ..Release::default() };
-    let case = Case::new(target, &release, &BTreeSet::new(), None, Timestamp::MAX);
+    let check = ReleaseCheck::new(target, &release, &BTreeSet::new(), None, Timestamp::MAX);
     let observed = load::observe(Observer::new(&Reader::cached(store), None, &|_| false), target, &[]).await?;
     let sentences = observed.into_iter().map(|object| {
-        let rows = case.table(std::slice::from_ref(&object)).rows;
+        let rows = check.table(std::slice::from_ref(&object)).rows;
         let applier = rows.iter().find(|row| row.source == evidence::Source::Applier && row.state != State::Running);
         match applier.or(rows.iter().find(|row| row.state != State::Running)) {
             Some(row) => Err(row.text.clone()),
@@ -123,8 +124,8 @@ pub fn may_read_pods(allowed: &[GitAccess], namespace: &str) -> bool {
     allowed.iter().any(|access| access::may_read_pods(access, namespace))
 }
 
-/// Returns what a rollback of the Stage of `holder` leaves undone, or what will undo it.
+/// Returns what a rollback of the Stage of `deployment_target` leaves undone, or what will undo it.
 #[doc(hidden)]
-pub fn rollback_warning(holder: &DeploymentTarget) -> Option<String> {
-    crate::decide::note_on_return(&Record::of(holder))
+pub fn rollback_warning(deployment_target: &DeploymentTarget) -> Option<String> {
+    crate::decide::note_on_return(&Record::of(deployment_target))
 }

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use konfidence_sdk_core::store::Namespace;
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, RECORD_TAGS};
+use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget, RECORD_TAGS};
 use konfidence_types::{annotation, label};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::Project;
 use super::config::{CHART, Stage};
+use super::stages::{namespace_of, rules_of};
 use crate::access;
 use crate::observe::{Kind, Name};
 
@@ -38,6 +39,38 @@ pub(super) fn object(kind: &str, namespace: &str, name: &str, mut body: Value) -
     body
 }
 
+/// Returns the namespace of a stage and its Landscape.
+pub(super) fn landscape(project: &str, stage: &str) -> [Value; 2] {
+    let namespace = namespace_of(project, stage);
+    [
+        object("Namespace", "", &namespace, json!({"metadata": {"labels": {label::ADOPTABLE_BY: project}}})),
+        object("Landscape", project, stage, json!({"spec": {"namespace": namespace}})),
+    ]
+}
+
+pub(super) fn deployment_target(namespace: &str, name: &str, target: &GitTarget) -> Value {
+    let spec = json!({"type": GIT_TYPE, "connection": {"type": "local"}, "git": target});
+    object("DeploymentTarget", namespace, name, json!({"spec": spec}))
+}
+
+/// Returns the VectorPromotionConfig with the rules of `target`. `stage_in` gives the name of the Stage in a Landscape.
+pub(super) fn flow(
+    project: &str,
+    name: &str,
+    (landscape, target): (&str, &GitTarget),
+    stage_in: impl Fn(&str) -> String,
+) -> Value {
+    let rules = rules_of(target);
+    let reference = |landscape: &str| json!({"kind": "Stage", "landscape": landscape, "name": stage_in(landscape)});
+    let source = rules.source.as_deref().map_or(json!({"kind": "VectorTemplate", "name": TEMPLATE}), reference);
+    let mut body =
+        json!({"spec": {"source": source, "target": reference(landscape), "requireApproval": rules.require_approval}});
+    if rules.source.is_some() {
+        body["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
+    }
+    object("VectorPromotionConfig", project, name, body)
+}
+
 fn accounts_in(home: &str, names: &[String]) -> Vec<Value> {
     names.iter().map(|name| json!({"kind": "ServiceAccount", "namespace": home, "name": name})).collect()
 }
@@ -50,7 +83,7 @@ pub(super) fn grant(namespace: &str, name: &str, rules: &Value, subjects: &[Valu
 impl Project {
     /// Returns the namespace of a stage's Landscape. It has no pods, so it is not one of the team's own.
     pub fn namespace_of(&self, stage: &Stage) -> String {
-        format!("{}-{}-stage", self.name, stage.name)
+        namespace_of(&self.name, &stage.name)
     }
 
     /// Returns the name of the Secret with the repository's credentials.
@@ -114,12 +147,8 @@ impl Project {
         objects.extend(grant(project, PUSHER, &json!([reading, own_namespace, naming]), &pushers));
         for stage in &self.stages {
             let namespace = self.namespace_of(stage);
-            let target = json!({"type": GIT_TYPE, "connection": {"type": "local"}, "git": stage.target});
-            objects.extend([
-                object("Namespace", "", &namespace, json!({"metadata": {"labels": {label::ADOPTABLE_BY: project}}})),
-                object("Landscape", project, &stage.name, json!({"spec": {"namespace": namespace}})),
-                object("DeploymentTarget", &namespace, TEMPLATE, json!({"spec": target})),
-            ]);
+            objects.extend(landscape(project, &stage.name));
+            objects.push(deployment_target(&namespace, TEMPLATE, &stage.target));
             objects.extend(grant(&namespace, PUSHER, &json!([reading, own_namespace]), &pushers));
         }
         let release = &self.installation.1;
@@ -198,12 +227,6 @@ impl Project {
 
     /// Returns the flow that leads to `stage`.
     pub fn flow(&self, stage: &Stage) -> Value {
-        let of_stage = |name: &str| json!({"kind": "Stage", "landscape": name, "name": name});
-        let source = stage.source.as_deref().map_or(json!({"kind": "VectorTemplate", "name": TEMPLATE}), of_stage);
-        let mut body = json!({"spec": {"source": source, "target": of_stage(&stage.name), "requireApproval": stage.needs_approval}});
-        if stage.source.is_some() {
-            body["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
-        }
-        object("VectorPromotionConfig", &self.name, &flow_to(&stage.name), body)
+        flow(&self.name, &flow_to(&stage.name), (&stage.name, &stage.target), str::to_owned)
     }
 }

@@ -74,6 +74,9 @@ pub(super) fn overrides(field: &GitField) -> bool {
     field.path.as_ref().is_some_and(|path| path.starts_with("images["))
 }
 
+/// `init` turns this on for new projects. A file without it keeps promoting from a stage that is scaled to zero (V49).
+pub(super) const REQUIRE_RUNNING_POD: &str = "requireRunningPod: true";
+
 /// Returns the line `git`, with the HTTPS form of the remote's URL.
 pub(super) fn git_line(remote: &Remote) -> String {
     let (host, path) = access::identity(&remote.url);
@@ -167,7 +170,9 @@ pub fn propose(
     let mut lines = vec![
         format!("project: {}", scalar(project)),
         format!("registry: {}", scalar(registry)),
-        git_line(remote), "components:   # Add a range such as :^1 to follow new tags. Without one, `konfidence push --image` names them.".into(),
+        git_line(remote),
+        REQUIRE_RUNNING_POD.into(),
+        "components:   # Add a range such as :^1 to follow new tags. Without one, `konfidence push --image` names them.".into(),
     ];
     lines.extend(components.iter().map(|(name, image)| format!("  {}: {}", scalar(name), scalar(image))));
     lines.push("stages:".into());

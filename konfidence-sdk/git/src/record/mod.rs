@@ -8,8 +8,10 @@ mod upgrade;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::internal::eligibility::Consent;
 use konfidence_sdk_core::internal::marks::apps::Adoption;
 use konfidence_sdk_core::internal::marks::ledger::Arrival;
+use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};
 use serde::{Deserialize, Serialize};
@@ -47,13 +49,28 @@ pub(crate) struct Record {
     /// Whether a comment marks a field for another updater.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_updater: bool,
+    /// The versions that git has had. `None`: the Stage's annotation has all that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) history: Option<VersionHistory>,
 }
 
 impl Record {
-    /// Returns the record, or an empty one. Nothing is overwritten then either, because git is compared with the active vector.
-    pub(crate) fn of(holder: &DeploymentTarget) -> Self {
-        let stored = holder.status.as_ref().and_then(|status| serde_json::from_str(status.git.as_ref()?).ok());
-        stored.and_then(|stored| serde_json::from_value(upgrade::to_phases(stored)).ok()).unwrap_or_default()
+    /// Returns the stored record, which is empty if there is none yet.
+    pub(crate) fn parse(deployment_target: &DeploymentTarget) -> serde_json::Result<Self> {
+        let Some(stored) = deployment_target.status.as_ref().and_then(|status| status.git.as_ref()) else {
+            return Ok(Self::default());
+        };
+        serde_json::from_value(upgrade::to_phases(serde_json::from_str(stored)?))
+    }
+
+    /// Returns the same for a reader that only shows it. The Stage itself reports a record that does not parse.
+    pub(crate) fn of(deployment_target: &DeploymentTarget) -> Self {
+        Self::parse(deployment_target).unwrap_or_default()
+    }
+
+    /// Returns the values that git was last seen to have.
+    pub(crate) fn present_values(&self) -> Option<&Values> {
+        self.edit.as_ref().map(|edit| &edit.values).or(self.committed.as_ref().map(|release| &release.values))
     }
 }
 
@@ -92,6 +109,12 @@ pub(crate) struct Release {
     /// Whether a person has added something to its pull request.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_amended: bool,
+    /// Whether a person has marked its pull request as a draft, and so keeps it from being merged automatically.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_draft: bool,
+    /// The components whose version no pod has run, because their workloads are scaled to zero.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) without_pods: BTreeSet<String>,
     /// What its commit and its Stage say besides.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) note: Option<String>,
@@ -163,6 +186,7 @@ pub(crate) struct Timers {
 
 /// A release that may or may not have reached the branch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(Default))]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Pending {
     pub(crate) release: Release,
@@ -179,6 +203,9 @@ pub(crate) struct Pending {
     pub(crate) number: Option<u64>,
     /// The commit that was pushed to that branch.
     pub(crate) head: Option<String>,
+    /// What people have decided about it. Its pull request may stay open after the Stage has got another promotion.
+    #[serde(default)]
+    pub(crate) consent: Consent,
 }
 
 /// Values in git that another writer has set (V8).

@@ -9,9 +9,9 @@ mod text;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::doubts::{doubts, of_tags};
+use konfidence_sdk_core::internal::eligibility::{self, Candidate, Effect, SourceHealth, tags};
 use konfidence_sdk_core::internal::first_of;
-use konfidence_sdk_core::internal::marks::apps::{IN_GIT, InGit};
+use konfidence_sdk_core::internal::marks::apps::IN_GIT;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
 use konfidence_sdk_core::internal::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
@@ -26,7 +26,7 @@ use serde::Serialize;
 pub(crate) use text::without_references;
 
 /// A Stage in its Landscape.
-pub struct Placed {
+pub struct LandscapeStage {
     /// The Landscape's name.
     pub landscape: String,
     /// The Stage.
@@ -35,7 +35,7 @@ pub struct Placed {
     pub ledger: Ledger,
 }
 
-impl Placed {
+impl LandscapeStage {
     /// Reads the ledger of `stage`.
     pub fn new(landscape: &str, stage: Arc<Stage>) -> Self {
         Self { landscape: landscape.into(), ledger: Ledger::of(&*stage), stage }
@@ -87,8 +87,8 @@ impl Review {
 /// Reviews `promotion` by its `target` and the `others` of the same app. `read` has its versions if those come from a registry.
 pub fn review(
     promotion: &VectorPromotion,
-    target: &Placed,
-    others: &[&Placed],
+    target: &LandscapeStage,
+    others: &[&LandscapeStage],
     read: Option<Versions>,
     now: Timestamp,
 ) -> Review {
@@ -135,7 +135,7 @@ pub fn review(
 }
 
 /// A bare tag would also approve a rebuilt image, a second change, or the loss of a hotfix that came after the approver's look (V43).
-fn exact_version(vector: &str, changes: &[Change], target: &Placed, is_harmless: bool) -> String {
+fn exact_version(vector: &str, changes: &[Change], target: &LandscapeStage, is_harmless: bool) -> String {
     let whole = changes.first().and_then(|first| first.to.as_deref()).unwrap_or("next");
     // It is printed in a command, so it has no character that a shell would read.
     let typed: String = abbreviated(tag(whole))
@@ -152,7 +152,12 @@ fn exact_version(vector: &str, changes: &[Change], target: &Placed, is_harmless:
 }
 
 /// Returns the warnings that follow from versions alone.
-fn of_versions(promotion: &VectorPromotion, changes: &[Change], target: &Placed, others: &[&Placed]) -> Vec<String> {
+fn of_versions(
+    promotion: &VectorPromotion,
+    changes: &[Change],
+    target: &LandscapeStage,
+    others: &[&LandscapeStage],
+) -> Vec<String> {
     let vector = &promotion.spec.vector;
     let stage = &target.landscape;
     let mut warnings = Vec::new();
@@ -160,18 +165,36 @@ fn of_versions(promotion: &VectorPromotion, changes: &[Change], target: &Placed,
         warnings.extend(of_change(change, &target.ledger));
         warnings.extend(lost_hotfix(change, &target.ledger, stage));
     }
-    let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
-    if let Some(source) = source.filter(|_| target.app().is_some() && !promotion.has(&ROLLBACK)) {
-        let mut further = doubts(&InGit::of(&*target.stage), &InGit::of(&*source.stage), &source.landscape, vector);
-        further.retain(|doubt| !warnings.contains(doubt));
-        warnings.extend(further);
+    for objection in objections(promotion, target, others) {
+        if !warnings.contains(&objection) {
+            warnings.push(objection);
+        }
     }
     warnings.extend(is_rolled_back(&target.stage, vector).then(|| format!("{stage} has rolled it back before")));
     warnings
 }
 
+/// Returns what would keep `promotion` out of `target` without an approval. The runs say if it fails or cannot be seen.
+fn objections(promotion: &VectorPromotion, target: &LandscapeStage, others: &[&LandscapeStage]) -> Vec<String> {
+    let vector = &promotion.spec.vector;
+    let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
+    let facts = source.filter(|_| !promotion.has(&ROLLBACK)).and_then(|source| {
+        let found =
+            Candidate::between((&target.landscape, &*target.stage), (&source.landscape, &*source.stage), vector)?;
+        Some((source, found))
+    });
+    let Some((source, (mut candidate, histories))) = facts else { return Vec::new() };
+    let ledgers: Vec<_> = [source].into_iter().chain(others).map(|stage| &stage.ledger).collect();
+    let without_pods = SourceHealth::recorded(&candidate, vector, &ledgers, &[]).without_pods;
+    candidate.source = SourceHealth { without_pods, ..SourceHealth::default() };
+    // An approver should know that also where no setting holds the version for it.
+    candidate.settings.requires_running_pod = true;
+    let found = eligibility::objections(&candidate, &histories).into_iter();
+    found.filter(|objection| objection.effect >= Effect::Held).map(|objection| objection.text).collect()
+}
+
 /// Returns what the tags of `vector` say against it in `target`: a downgrade, an app's lost hotfix, or a version that a database does not survive.
-pub fn warnings_of_versions(vector: &str, target: &Placed, source: Option<&Placed>) -> Vec<String> {
+pub fn warnings_of_versions(vector: &str, target: &LandscapeStage, source: Option<&LandscapeStage>) -> Vec<String> {
     let next = [target].into_iter().chain(source).find_map(|placed| placed.ledger.versions(vector));
     let changes = committed_changes(&target.ledger.present().unwrap_or_default(), &next.unwrap_or_default());
     // With `components`, the guard of V25 names a hotfix.
@@ -188,7 +211,9 @@ fn lost_hotfix(Change { component, from, to, .. }: &Change, ledger: &Ledger, sta
 fn of_change(Change { component, from, to, .. }: &Change, ledger: &Ledger) -> impl Iterator<Item = String> {
     let [from, to] = [from, to].map(|version| tag(version.as_deref().unwrap_or_default()));
     let risk = ledger.databases.get(component).and_then(|image| risk_of_tags(image, from, to));
-    risk.map(|risk| format!("it {risk}")).into_iter().chain(of_tags(component, from, to))
+    risk.map(|risk| format!("it {risk}"))
+        .into_iter()
+        .chain(tags::against_change(component, from, to).filter(|_| from != to))
 }
 
 fn of_run(run: &Run) -> impl Iterator<Item = String> {

@@ -10,7 +10,7 @@ use konfidence_types::condition;
 use konfidence_types::condition_type::{READY, STALLED};
 use serde::Serialize;
 
-use super::Placed;
+use super::LandscapeStage;
 
 /// A vector in one stage, as evidence for its promotion to another.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -37,7 +37,7 @@ pub struct Run {
     pub config: Vec<String>,
 }
 
-pub(super) fn of(vector: &str, placed: &Placed, target: &Placed, now: Timestamp) -> Option<Run> {
+pub(super) fn of(vector: &str, placed: &LandscapeStage, target: &LandscapeStage, now: Timestamp) -> Option<Run> {
     let entries = &placed.ledger.entries;
     let position = entries.iter().position(|entry| entry.vector == vector);
     if position.is_none() && vector_history(&placed.stage).iter().all(|active| active != vector) {
@@ -65,7 +65,7 @@ pub(super) fn of(vector: &str, placed: &Placed, target: &Placed, now: Timestamp)
     Some(run)
 }
 
-fn note_outcome(run: &mut Run, vector: &str, placed: &Placed, now: Timestamp) {
+fn note_outcome(run: &mut Run, vector: &str, placed: &LandscapeStage, now: Timestamp) {
     let stage = &*placed.stage;
     let entry = placed.ledger.entry(vector);
     let is_wanted = stage.spec.vector == vector;

@@ -43,7 +43,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             all => all?.items,
         };
         let live: Vec<_> = live.into_iter().map(std::sync::Arc::unwrap_or_clone).collect();
-        Ok(expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?)
+        let mut changes = expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?;
+        if !changes.changed.is_empty() {
+            let targets = expansion.stages.iter().map(|stage| (&*stage.environment.name, &*stage.app, &stage.target));
+            changes.offered_again = Box::pin(self.waiting_under(targets.collect())).await?;
+        }
+        Ok(changes)
     }
 
     /// Applies the `common` objects and those of each app, and waits until each Stage has its first vector.
@@ -94,7 +99,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 
 impl Entry<'_> {
     /// Returns the names of the project's Landscapes, by their namespaces.
-    async fn landscapes(&self) -> Result<BTreeMap<String, String>, StoreError> {
+    pub(super) async fn landscapes(&self) -> Result<BTreeMap<String, String>, StoreError> {
         let all = self.store.list_live(&Query::<Landscape>::within(self.project)).await?.items;
         Ok(all
             .iter()

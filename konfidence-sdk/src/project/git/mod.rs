@@ -1,6 +1,7 @@
 //! What a [`Project`] that is released through git has of its own: a push names versions, and the set-up holds its flows.
 
 mod apps;
+mod new_rules;
 mod push;
 mod setup;
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use konfidence_sdk_core::internal::marks::holds::Hold;
 use konfidence_sdk_core::internal::marks::{Abort, Recall, is_active};
 use konfidence_sdk_core::internal::versions::{Versions, abbreviated, committed_changes, tag};
 use konfidence_types::condition_type::{READY, STALLED};
@@ -13,7 +14,7 @@ use konfidence_types::{Condition, Stage, StageReason, condition};
 use kube::ResourceExt;
 use serde::Serialize;
 
-use super::Placed;
+use super::LandscapeStage;
 
 /// The state of a version in a stage, from the least to the most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -124,8 +125,8 @@ pub(super) fn edit(stage: &Stage) -> Option<&Condition> {
 }
 
 /// Returns the cells of a Stage by component, without the candidates that wait.
-pub(super) fn of(placed: &Placed) -> BTreeMap<String, Cell> {
-    let Placed { stage, ledger, .. } = placed;
+pub(super) fn of(placed: &LandscapeStage) -> BTreeMap<String, Cell> {
+    let LandscapeStage { stage, ledger, .. } = placed;
     let cell =
         |version: &str, state| Cell { stage_name: stage.name_any(), version: version.into(), state, next: Vec::new() };
     let Some((present, entry)) = ledger.present().zip(ledger.entries.first()) else {
@@ -167,7 +168,7 @@ pub(super) fn of(placed: &Placed) -> BTreeMap<String, Cell> {
 }
 
 /// Returns the state of the `vector` that git has.
-fn state_in_git(placed: &Placed, vector: &str, is_failing: bool) -> State {
+fn state_in_git(placed: &LandscapeStage, vector: &str, is_failing: bool) -> State {
     let stage = &*placed.stage;
     let Some(ready) = reported(stage, READY).filter(|ready| ready.status != "Unknown") else { return State::Unknown };
     let is_wanted = stage.spec.vector == vector;
@@ -188,12 +189,13 @@ fn state_in_git(placed: &Placed, vector: &str, is_failing: bool) -> State {
 }
 
 /// Returns a `version` that the Stage asks for, and that git does not have.
-fn uncommitted(placed: &Placed, version: String) -> Next {
+fn uncommitted(placed: &LandscapeStage, version: String) -> Next {
     let stage = &*placed.stage;
     let request = reported(stage, COMMIT).filter(|commit| commit.reason == WaitingForMerge.as_str());
     let progress = match Abort::of(stage, &stage.spec.vector) {
         Some(abort) if abort.by.is_empty() && placed.ledger.entry(&abort.vector).is_some() => State::Failed,
         Some(_) => State::Aborted,
+        None if Hold::of(stage).is_some() => State::Held,
         None if request.is_some() => State::WaitsForMerge,
         None if reported(stage, STALLED).is_some() => State::Held,
         None => State::Deploying,

@@ -1,6 +1,8 @@
 //! Which of the promotions that wait for a Stage a person is asked about (V43).
 
-use konfidence_sdk_core::internal::marks::apps::{InGit, OFFER};
+use konfidence_sdk_core::internal::eligibility::FAILING;
+use konfidence_sdk_core::internal::marks::apps::InGit;
+use konfidence_sdk_core::internal::marks::holds::OFFER;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{Abort, Marked, awaits_source, has_withdrawn};
 use konfidence_types::condition_type::STALLED;
@@ -15,6 +17,9 @@ use crate::promotion::PromotionOverview;
 /// It has failed in its source or will never run there, or it only offers the version that a hotfix has replaced.
 pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &Stage) -> bool {
     let vector = &promotion.spec.vector;
+    if let Some(offer) = promotion.value(&OFFER).filter(|offer| offer.renews.is_some()) {
+        return offer.shown.is_some_and(|keys| keys.contains(FAILING));
+    }
     let undoes_hotfix =
         promotion.has(&OFFER) && !Ledger::of(target).hotfixes.is_empty() && InGit::of(target).entry(vector).is_some();
     let has_failed = |source: &Stage| {

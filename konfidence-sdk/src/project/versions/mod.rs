@@ -13,6 +13,8 @@ mod table;
 use std::sync::Arc;
 
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
+use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::internal::marks::holds::{is_renewal, promoted_by};
 pub use konfidence_sdk_core::internal::marks::ledger::Commit;
 pub use konfidence_sdk_core::internal::versions::{Change, Versions};
 use konfidence_types::{Stage, VectorPromotion};
@@ -23,7 +25,7 @@ pub use self::notes::Note;
 pub use self::table::{Row, VersionTable};
 use super::entry::Entry;
 use super::{Project, ProjectError, ReleaseStore};
-use crate::git::project::internal::{Placed, review};
+use crate::git::project::internal::{LandscapeStage, review};
 pub use crate::git::project::internal::{Review, Run};
 use crate::promotion::Phase;
 use crate::store::{Key, Query, StoreError};
@@ -36,7 +38,7 @@ pub mod internal {
     pub use super::listing::Listing;
     pub use super::notes::summary;
     pub use super::table::table;
-    pub use crate::git::project::internal::{Placed, review};
+    pub use crate::git::project::internal::{LandscapeStage, review};
 
     /// Returns whether a Stage shows that it is released through git.
     pub fn is_through_git(stage: &konfidence_types::Stage) -> bool {
@@ -65,14 +67,32 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// [`ProjectError::UnknownLandscape`] if there is no such stage, and [`ProjectError::Store`] if a read fails.
     pub async fn candidates(&self, app: &str, stage: &str) -> Result<Vec<Review>, ProjectError> {
-        Box::pin(self.entry(false).candidates(app, stage)).await
+        Box::pin(self.entry(false).reviews(app, stage, |promotion, _| !Phase::of_promotion(promotion).is_terminal()))
+            .await
+    }
+
+    /// Returns the review of a promotion that has started and that git does not have yet, such as one whose pull request is open.
+    ///
+    /// # Errors
+    /// Those of [`candidates`](Self::candidates).
+    #[doc(hidden)]
+    pub async fn uncommitted(&self, app: &str, stage: &str) -> Result<Option<Review>, ProjectError> {
+        let is_uncommitted = |promotion: &VectorPromotion, target: &LandscapeStage| {
+            let vector = &promotion.spec.vector;
+            promoted_by(&*target.stage) == Key::of(promotion).to_string()
+                && target.stage.spec.vector == *vector
+                && target.ledger.entries.first().is_some_and(|entry| entry.vector != *vector)
+                && Abort::of(&*target.stage, vector).is_none()
+        };
+        Ok(Box::pin(self.entry(false).reviews(app, stage, is_uncommitted)).await?.pop())
     }
 }
 
 impl Entry<'_> {
     async fn versions(self) -> Result<Option<VersionTable>, StoreError> {
         let stages = self.policies().stages(self.project).await?;
-        let stages: Vec<_> = stages.into_iter().map(|(name, stage)| Placed::new(&name.landscape, stage)).collect();
+        let stages: Vec<_> =
+            stages.into_iter().map(|(name, stage)| LandscapeStage::new(&name.landscape, stage)).collect();
         let has_apps = stages.iter().any(|placed| placed.app().is_some());
         if stages.is_empty() || !(has_apps || stages.iter().all(|placed| internal::is_through_git(&placed.stage))) {
             return Ok(None);
@@ -83,7 +103,12 @@ impl Entry<'_> {
         Ok(Some(table::table(&overview, &stages, &promotions.items, &gates, self.promotions().clock().now())))
     }
 
-    async fn candidates(self, app: &str, landscape: &str) -> Result<Vec<Review>, ProjectError> {
+    async fn reviews(
+        self,
+        app: &str,
+        landscape: &str,
+        is_wanted: fn(&VectorPromotion, &LandscapeStage) -> bool,
+    ) -> Result<Vec<Review>, ProjectError> {
         let namespaces = self.promotions().stage_namespaces(self.project).await?.by_landscape;
         if !namespaces.contains_key(landscape) {
             return Err(ProjectError::UnknownLandscape { landscape: Key::new(self.project, landscape) });
@@ -98,11 +123,12 @@ impl Entry<'_> {
         let name = target.stage.name_any();
         let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
         let mut waiting = self.store.list(&query).await?.items;
-        waiting.retain(|promotion| !Phase::of_promotion(promotion).is_terminal());
+        waiting.retain(|promotion| is_wanted(promotion, target));
         waiting.sort_by_cached_key(|promotion| {
             let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
             (
                 decisions::is_futile(promotion, source.map(|source| &*source.stage), &target.stage),
+                is_renewal(promotion),
                 std::cmp::Reverse(promotion.spec.sequence),
             )
         });
@@ -114,12 +140,20 @@ impl Entry<'_> {
     }
 
     /// Returns the Stage of an app, or else the only Stage of a Landscape without apps.
-    async fn stage_of(&self, app: &str, landscape: &str, namespace: &str) -> Result<Option<Placed>, StoreError> {
+    async fn stage_of(
+        &self,
+        app: &str,
+        landscape: &str,
+        namespace: &str,
+    ) -> Result<Option<LandscapeStage>, StoreError> {
         if let Some(own) = self.store.get(&Key::<Stage>::new(namespace, app)).await? {
-            return Ok(Some(Placed::new(landscape, own)));
+            return Ok(Some(LandscapeStage::new(landscape, own)));
         }
         let mut all = self.store.list(&Query::<Stage>::within(namespace)).await?.items;
-        Ok(all.pop().map(|stage| Placed::new(landscape, stage)).filter(|only| all.is_empty() && only.app().is_none()))
+        Ok(all
+            .pop()
+            .map(|stage| LandscapeStage::new(landscape, stage))
+            .filter(|only| all.is_empty() && only.app().is_none()))
     }
 }
 

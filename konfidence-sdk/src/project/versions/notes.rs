@@ -8,7 +8,7 @@ use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, RETUR
 use konfidence_types::git::UNREADY;
 use serde::Serialize;
 
-use super::Placed;
+use super::LandscapeStage;
 use super::cells::{self, State, reported};
 use crate::kernel::{Fact, Remedy};
 use crate::policy::{GateKind, StageGates};
@@ -38,14 +38,14 @@ impl Note {
         }
     }
 
-    pub(super) fn new(project: &str, placed: &Placed, apps: &[String], state: State, text: &str) -> Self {
+    pub(super) fn new(project: &str, placed: &LandscapeStage, apps: &[String], state: State, text: &str) -> Self {
         let text = with_project(&in_words(text, &|vector| placed.ledger.name(vector)), project);
         Self { apps: apps.into(), stage: placed.landscape.clone(), state, text }
     }
 }
 
 /// Returns all that a Stage says about itself, as one note.
-pub fn summary(project: &str, placed: &Placed) -> Note {
+pub fn summary(project: &str, placed: &LandscapeStage) -> Note {
     let (state, apps) = affected(placed);
     let mut texts = of_conditions(placed, state);
     texts.extend(crate::policy::failed_watch(&placed.stage, &placed.stage.spec.vector));
@@ -53,7 +53,7 @@ pub fn summary(project: &str, placed: &Placed) -> Note {
 }
 
 /// Returns the worst state in a Stage, and its app or else the components that have this state.
-pub(super) fn affected(placed: &Placed) -> (State, Vec<String>) {
+pub(super) fn affected(placed: &LandscapeStage) -> (State, Vec<String>) {
     let mut cells = cells::of(placed);
     let worst = cells.values().map(cells::Cell::urgency).max().unwrap_or(State::Running);
     cells.retain(|_, cell| cell.urgency() == worst && worst != State::Running);
@@ -61,7 +61,7 @@ pub(super) fn affected(placed: &Placed) -> (State, Vec<String>) {
 }
 
 /// Returns what the conditions of a Stage whose cells have the state `worst` say. Several of them repeat one cause.
-pub(super) fn of_conditions(placed: &Placed, worst: State) -> Vec<String> {
+pub(super) fn of_conditions(placed: &LandscapeStage, worst: State) -> Vec<String> {
     let stage = &*placed.stage;
     if let Some(edit) = cells::edit(stage) {
         return vec![format!("{}; until then, the pods are not examined", edit.message)];

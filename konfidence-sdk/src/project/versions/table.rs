@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::ADOPTED;
+use konfidence_sdk_core::internal::marks::holds::is_renewal;
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
@@ -13,7 +14,7 @@ use serde::Serialize;
 
 use super::cells::{self, Cell, Next, State};
 use super::notes::{self, Note};
-use super::{Placed, Review, decisions, review};
+use super::{LandscapeStage, Review, decisions, review};
 use crate::kernel::Remedy;
 use crate::policy::StageGates;
 use crate::promotion::{FlowOverview, Overview, WaitOverview};
@@ -69,7 +70,7 @@ struct Builder<'a> {
 /// Returns the table of `stages`, which are those that the user may read.
 pub fn table(
     overview: &Overview,
-    stages: &[Placed],
+    stages: &[LandscapeStage],
     promotions: &[Arc<VectorPromotion>],
     gates: &[StageGates],
     now: Timestamp,
@@ -101,7 +102,7 @@ pub fn table(
 }
 
 /// Orders the Landscapes by the longest way that leads to each, because an app may lack some.
-fn in_order(overview: &Overview, stages: &[Placed]) -> Vec<String> {
+fn in_order(overview: &Overview, stages: &[LandscapeStage]) -> Vec<String> {
     let mut depths: BTreeMap<_, _> = stages.iter().map(|placed| (&placed.landscape, 0)).collect();
     for _ in 0..depths.len() {
         for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
@@ -116,7 +117,7 @@ fn in_order(overview: &Overview, stages: &[Placed]) -> Vec<String> {
 }
 
 impl Builder<'_> {
-    fn add_app(&mut self, app: Option<&str>, stages: &[&Placed]) {
+    fn add_app(&mut self, app: Option<&str>, stages: &[&LandscapeStage]) {
         let width = self.table.stages.len();
         let mut rows = BTreeMap::new();
         for placed in stages {
@@ -155,7 +156,7 @@ impl Builder<'_> {
     }
 
     /// Adds the notes and the decisions of a Stage, and returns its cells.
-    fn add_stage(&mut self, placed: &Placed, others: &[&Placed]) -> BTreeMap<String, Cell> {
+    fn add_stage(&mut self, placed: &LandscapeStage, others: &[&LandscapeStage]) -> BTreeMap<String, Cell> {
         let name = placed.stage.name_any();
         let key = (&*placed.landscape, &*name);
         let gates = self.gates.get(&key).copied();
@@ -167,10 +168,12 @@ impl Builder<'_> {
             texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));
             let source = others.iter().find(|other| flow.source.landscape.as_ref() == Some(&other.landscape));
             let source = source.map(|source| &*source.stage);
-            let mut candidates =
+            let candidates =
                 flow.promotions.iter().filter_map(|shown| Some((shown, *self.promotions.get(&shown.name)?)));
+            // A held vector is offered again after the newer ones were, and is still the older version.
             let newest = candidates
-                .find(|(_, stored)| !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &placed.stage));
+                .filter(|(_, stored)| !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &placed.stage))
+                .min_by_key(|(_, stored)| is_renewal(stored));
             let Some((shown, stored)) = newest else { continue };
 
             let review = review(stored, placed, others, None, self.now);
@@ -194,7 +197,10 @@ impl Builder<'_> {
 fn add_candidate(cells: &mut BTreeMap<String, Cell>, review: &Review, state: State) {
     for change in review.changes.iter().flatten() {
         if let Some((cell, version)) = cells.get_mut(&change.component).zip(change.to.clone()) {
-            cell.next.push(Next { version, state, promotion: Some(review.promotion.clone()), link: None });
+            // The Stage may ask for the same version already, which is held until this promotion has passed.
+            let held = cell.next.pop_if(|next| next.version == version && next.state == State::Held);
+            let link = held.and_then(|held| held.link);
+            cell.next.push(Next { version, state, promotion: Some(review.promotion.clone()), link });
         }
     }
 }

@@ -5,6 +5,7 @@
 mod appliers;
 mod apps;
 mod histories;
+mod later_stage;
 mod stories;
 mod workloads;
 

@@ -128,7 +128,11 @@ fn v21_a_merged_vector_is_judged_beside_a_newer_pull_request() {
         shop.world.host.merge();
         shop.wait(60);
         assert_eq!(shop.in_git()["web"], in_git);
-        let text = [("v2", "was overtaken"), ("crash", "it has the versions of"), ("v3", "pulls/4 waits")];
+        let text = [
+            ("v2", "serving vector git//versions:cart=v1,migrate=v1,report=v1,web=v2"),
+            ("crash", "it has the versions of"),
+            ("v3", "pulls/4 waits"),
+        ];
         shop.says_within(0, text.into_iter().find(|(tag, _)| *tag == newer).unwrap().1);
     }
 }

@@ -292,6 +292,10 @@ impl Running<'_> {
             ReleaseFailingHook => {
                 let version = world.release();
                 world.facts().run_mut("dev", &version).fails_its_hook = true;
+                // The controllers read git between the two commits, and Argo CD only after the second.
+                world.facts().cluster("dev").is_slow = true;
+                self.tick()?;
+                world.facts().cluster("dev").is_slow = false;
                 world.host.commit("README.md", &version, Writer::Person);
             }
             ReleaseCrashingInProd => {

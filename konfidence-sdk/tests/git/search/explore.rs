@@ -1,10 +1,14 @@
 //! The search, breadth first so that each fault comes with a shortest sequence, and random sequences that are longer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{Write, read_to_string};
 use std::ops::Range;
 use std::sync::Mutex;
 
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use serde_json::{Value, json};
@@ -18,28 +22,44 @@ const RANDOM_LENGTH: usize = 24;
 
 #[derive(Default)]
 pub(super) struct Report {
-    /// By fault, the number of sequences that end with it, and the first of those.
-    pub(super) faults: BTreeMap<String, (u64, String)>,
+    /// By fault, the number of sequences that end with it, and the shortest of those.
+    pub(super) faults: BTreeMap<String, (u64, Vec<String>)>,
 }
 
 impl Report {
     fn add(&mut self, fault: String, sequences: u64, example: String) {
-        self.faults.entry(fault).or_insert((0, example)).0 += sequences;
+        let (count, examples) = self.faults.entry(fault).or_default();
+        *count += sequences;
+        examples.push(example);
+        examples.sort_by_key(|example| example.matches(',').count());
+        examples.truncate(5);
     }
 
     fn print(&self) {
-        for (fault, (sequences, example)) in &self.faults {
-            println!("  {sequences} times: {fault}\n    {example}");
+        for (fault, (sequences, examples)) in &self.faults {
+            println!("  {sequences} times: {fault}\n    {}", examples.join("\n    "));
         }
     }
 }
 
-/// A state, with the number of sequences that lead to it and the first of those.
+/// What follows from one state.
+#[derive(Default)]
 struct Node {
-    /// As JSON, which takes far less memory. It is empty if no event follows.
-    saved: String,
-    sequences: u64,
-    events: Vec<Event>,
+    /// Why no good version arrives once the faults have ended.
+    fault: Option<String>,
+    /// Each possible event, with the fingerprint of the next state or with the fault that it causes.
+    edges: Vec<(Event, Result<u64, String>)>,
+}
+
+/// Thousands of states wait for their turn, so they are kept compressed.
+fn pack(saved: &Saved) -> Vec<u8> {
+    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
+    packed.write_all(&serde_json::to_vec(saved).unwrap()).unwrap();
+    packed.finish().unwrap()
+}
+
+fn unpack(packed: &[u8]) -> Saved {
+    serde_json::from_str(&read_to_string(GzDecoder::new(packed)).unwrap()).unwrap()
 }
 
 /// Returns a hash of all that decides what happens next. It leaves out times, uids, the ids of commits and ended promotions.
@@ -110,43 +130,65 @@ fn in_parallel<T: Send>(items: impl Iterator<Item = T> + Send, work: impl Fn(T) 
     });
 }
 
-/// Judges every sequence of at most `length` events. Sequences that lead to the same state are continued only once.
+/// Tries every event in every state that fewer than `length` events lead to. Each state is tried once.
 ///
-/// A good version has to arrive after each sequence but the longest, for which that would triple the cost.
-pub(super) fn every_sequence(start: &Start, length: usize) -> Report {
-    let mut nodes = vec![Node { saved: json!(start.world()).to_string(), sequences: 1, events: Vec::new() }];
-    let report = Mutex::new(Report::default());
-    let (mut sequences, mut states) = (0, 0);
+/// A good version has to arrive from each of those states. For the states after them, that would triple the cost.
+fn explore(mut waiting: BTreeMap<u64, Vec<u8>>, length: usize) -> BTreeMap<u64, Node> {
+    let nodes = Mutex::new(BTreeMap::new());
+    let seen = Mutex::new(waiting.keys().copied().collect::<BTreeSet<_>>());
     for depth in 1..=length {
-        let next = Mutex::new(BTreeMap::<u64, Node>::new());
-        in_parallel(nodes.into_iter(), |node| {
-            let saved: Saved = serde_json::from_str(&node.saved).unwrap();
-            let note = |fault, events: &[Event]| {
-                report.lock().unwrap().add(fault, node.sequences, format!("{}: {events:?}", start.name));
-            };
-            if let Err(fault) = World::restore(saved.clone()).run(|running| running.finish()) {
-                return note(format!("once the faults have ended, {fault}"), &node.events);
-            }
-            for event in Event::SEARCHED {
-                let events = [&node.events[..], &[event]].concat();
-                match step(&saved, event) {
-                    None => {}
-                    Some(Err(fault)) => note(fault, &events),
-                    Some(Ok(world)) => {
-                        let key = fingerprint(&world);
-                        let saved = if depth < length { json!(world.save()).to_string() } else { String::new() };
-                        let mut next = next.lock().unwrap();
-                        next.entry(key).or_insert(Node { saved, sequences: 0, events }).sequences += node.sequences;
+        let next = Mutex::new(BTreeMap::new());
+        in_parallel(waiting.into_iter(), |(key, packed)| {
+            let saved = unpack(&packed);
+            let fault = World::restore(saved.clone()).run(|running| running.finish()).err();
+            let edges = Event::SEARCHED.into_iter().filter_map(|event| {
+                let outcome = step(&saved, event)?.map(|world| {
+                    let key = fingerprint(&world);
+                    if seen.lock().unwrap().insert(key) && depth < length {
+                        let packed = pack(&world.save());
+                        next.lock().unwrap().insert(key, packed);
+                    }
+                    key
+                });
+                Some((event, outcome))
+            });
+            let node = Node { fault, edges: edges.collect() };
+            nodes.lock().unwrap().insert(key, node);
+        });
+        waiting = next.into_inner().unwrap();
+        println!("{} states after up to {depth} events", seen.lock().unwrap().len());
+    }
+    nodes.into_inner().unwrap()
+}
+
+/// Judges every sequence of at most `length` events from each of `starts`.
+pub(super) fn every_sequence(starts: &[&Start], length: usize) -> Report {
+    let worlds: Vec<_> = starts.iter().map(|start| World::restore(start.world())).collect();
+    let nodes = explore(worlds.iter().map(|world| (fingerprint(world), pack(&world.save()))).collect(), length);
+    let mut report = Report::default();
+    for (start, world) in starts.iter().zip(&worlds) {
+        // By state, the number of sequences that lead to it, and the first of those.
+        let mut reached = BTreeMap::from([(fingerprint(world), (1, Vec::new()))]);
+        let mut safe = 0;
+        for _ in 0..length {
+            for (key, (sequences, events)) in std::mem::take(&mut reached) {
+                let node = &nodes[&key];
+                if let Some(fault) = &node.fault {
+                    let fault = format!("once the faults have ended, {fault}");
+                    report.add(fault, sequences, format!("{}: {events:?}", start.name));
+                }
+                for (event, outcome) in &node.edges {
+                    let events = [&events[..], &[*event]].concat();
+                    match outcome {
+                        Ok(next) => reached.entry(*next).or_insert((0, events)).0 += sequences,
+                        Err(fault) => report.add(fault.clone(), sequences, format!("{}: {events:?}", start.name)),
                     }
                 }
             }
-        });
-        nodes = next.into_inner().unwrap().into_values().collect();
-        sequences += nodes.iter().map(|node| node.sequences).sum::<u64>();
-        states += nodes.len();
+            safe += reached.values().map(|(sequences, _)| sequences).sum::<u64>();
+        }
+        println!("{}: {safe} safe sequences of up to {length} events", start.name);
     }
-    let report = report.into_inner().unwrap();
-    println!("{}: {sequences} safe sequences of up to {length} events, {states} states", start.name);
     report.print();
     report
 }

@@ -5,7 +5,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use konfidence_sdk::git::{
-    Commit, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState, Remote,
+    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, MemoryGit, PullRequest, PullRequestState,
+    Remote,
 };
 use serde::{Deserialize, Serialize};
 
@@ -140,6 +141,10 @@ impl Git for Host {
 
     async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         self.answer()?.log(remote, from, to).await
+    }
+
+    async fn history(&self, remote: &Remote, request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
+        self.answer()?.history(remote, request).await
     }
 
     async fn push(&self, _: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {

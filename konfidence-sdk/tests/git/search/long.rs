@@ -2,6 +2,10 @@
 
 use super::{events, explore};
 
+/// The system's allocator would take a third of the search's time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn number_from(variable: &str, default: usize) -> usize {
     std::env::var(variable).map_or(default, |number| number.parse().unwrap())
 }
@@ -10,10 +14,8 @@ fn number_from(variable: &str, default: usize) -> usize {
 #[ignore = "it takes minutes with optimizations"]
 fn every_long_sequence_is_safe() {
     let chosen = std::env::var("KONFIDENCE_START").unwrap_or_default();
-    let starts = events::STARTS.iter().filter(|start| start.name.contains(&chosen));
-    let reports: Vec<_> =
-        starts.map(|start| explore::every_sequence(start, number_from("KONFIDENCE_LENGTH", 4))).collect();
-    assert!(reports.iter().all(|report| report.faults.is_empty()));
+    let starts: Vec<_> = events::STARTS.iter().filter(|start| start.name.contains(&chosen)).collect();
+    assert!(explore::every_sequence(&starts, number_from("KONFIDENCE_LENGTH", 4)).faults.is_empty());
 }
 
 #[test]

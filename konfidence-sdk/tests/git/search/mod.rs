@@ -6,6 +6,7 @@
 //! | `world`, `host`, `clusters`, `setup` | the real rules, and what surrounds them |
 //! | `facts`, `judge` | what has really happened, and what that allows |
 //! | `explore` | the search itself, and random sequences |
+//! | `short`, `long` | what every run of the tests has, and what the part `searches` has |
 //! | `released` | a project that an earlier release has left behind |
 
 mod clusters;
@@ -17,6 +18,7 @@ mod judge;
 mod long;
 mod released;
 mod setup;
+mod short;
 mod world;
 
 use futures::FutureExt;

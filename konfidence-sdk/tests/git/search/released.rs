@@ -9,18 +9,12 @@ use flate2::write::GzEncoder;
 
 use super::events::Event::{Approve, Hotfix, Merge, Release, ReleaseFailingHook};
 use super::events::Start;
-use super::ready;
 use super::world::{Saved, World};
 
 const FILE: &str = "apps.json.gz";
 
 fn releases() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/data")
-}
-
-fn row(world: &World) -> String {
-    let table = ready(world.project().versions()).unwrap().unwrap();
-    table.rows[0].cells.iter().flatten().map(ToString::to_string).collect::<Vec<_>>().join(" | ")
 }
 
 const RECORDED: &str = "1.3.0 failed | 1.2.0 | 1.1.1 hotfix → 1.2.0 waits for merge";
@@ -35,7 +29,7 @@ fn record_a_project_with_apps() {
             running.settle().unwrap();
         }
     });
-    assert_eq!(row(&world), RECORDED);
+    assert_eq!(world.row(), RECORDED);
     let file = File::create(releases().join(std::env::var("KONFIDENCE_RELEASE").unwrap()).join(FILE)).unwrap();
     serde_json::to_writer(GzEncoder::new(file, Compression::best()), &world.save()).unwrap();
 }
@@ -51,11 +45,11 @@ fn a_project_of_a_release_goes_on() {
         let (head, pull_requests) = (world.host.main(), world.host.green_pull_requests());
         world.run(|running| {
             running.settle().unwrap();
-            assert_eq!(row(&world), RECORDED);
+            assert_eq!(world.row(), RECORDED);
             assert_eq!((world.host.main(), world.host.green_pull_requests()), (head, pull_requests));
             assert!(running.apply(Merge).unwrap());
             running.settle().unwrap();
-            assert_eq!(row(&world), "1.3.0 failed | 1.2.0 | 1.2.0");
+            assert_eq!(world.row(), "1.3.0 failed | 1.2.0 | 1.2.0");
             running.finish().unwrap();
         });
     }

@@ -29,7 +29,10 @@ fn file(settings: &Settings) -> String {
     });
     let apps =
         "[{fields: [{file: '{stage}/{app}.yaml', path: tag, image: registry.example/cart}], argocd: argocd/cart}]";
-    format!("project: shop\ngit: {{url: '{URL}'}}\napps: {apps}\nstages:\n{}", stages.collect::<String>())
+    format!(
+        "project: shop\ngit: {{url: '{URL}'}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}",
+        stages.collect::<String>()
+    )
 }
 
 impl World {
@@ -107,6 +110,6 @@ impl Running<'_> {
         }
         ready(project.set_up_apps(&expansion, &common, &admin))
             .map_err(|error| format!("the set-up fails: {error}"))?;
-        admin.verdict.into_inner().map(|()| Vec::new())
+        admin.verdict.into_inner().map(|()| changes.offered_again)
     }
 }

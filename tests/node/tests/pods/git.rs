@@ -34,7 +34,7 @@ pub(crate) fn programs() -> (Programs, PathBuf) {
     (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38
+/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47
 #[test]
 #[ignore = "runs on a node"]
 fn teams_promote_through_their_repositories() {
@@ -62,6 +62,7 @@ fn teams_promote_through_their_repositories() {
 fn whole_repositories_are_promoted_across_clusters() {
     thread::scope(|scope| {
         for applier in ["argocd", "flux"] {
+            scope.spawn(move || run(&format!("tests/node/git/source-changes.sh {applier}-source {applier}")));
             for (name, steps) in REPOSITORIES {
                 let arguments = format!("{applier}-{name} {applier} deploy onboard {steps} remove");
                 scope.spawn(move || run(&format!("tests/node/git/repository.sh {arguments}")));

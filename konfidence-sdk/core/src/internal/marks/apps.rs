@@ -17,10 +17,8 @@ pub const APP: Extension<bool> = Extension::new("konfidence.cloud/git-app");
 pub const IN_GIT: Extension<InGit> = Extension::new("konfidence.cloud/in-git");
 /// Promotion, and the Stage that it has written: git has this vector already, so it is never committed.
 pub const ADOPTED: Extension<Adoption> = Extension::new("konfidence.cloud/adoption");
-/// Promotion: what it was offered to replace.
-pub const OFFER: Extension<Offer> = Extension::new("konfidence.cloud/offer");
 
-/// Maximum number of vectors in a trail.
+/// Maximum number of vectors that a Stage remembers.
 const MAX_ENTRIES: usize = 64;
 /// Maximum size of their names together, in bytes.
 const MAX_BYTES: usize = 32 << 10;
@@ -29,7 +27,11 @@ const MAX_BYTES: usize = 32 << 10;
 #[serde(rename_all = "camelCase", default)]
 pub struct InGit {
     /// The vectors that git has had, newest first and each once.
-    pub trail: Vec<Entry>,
+    #[serde(rename = "trail")]
+    pub vectors: Vec<Entry>,
+    /// The vector that the source had when this Stage was set up (V34).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_at_set_up: Option<String>,
     /// The commit that the Stage's config is asked to adopt. It stays until the domain `git` has recorded the answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<Adoption>,
@@ -46,7 +48,7 @@ pub struct InGit {
     pub observed_since: Option<Timestamp>,
 }
 
-/// One vector of a trail.
+/// One vector that git has had.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Entry {
@@ -57,13 +59,14 @@ pub struct Entry {
     /// Whether it was adopted in a stage after the first, here or before it came here.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_skipped_gates: bool,
+    /// Only 0.1.8 has written this. It is read until the Stage has a version history.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub withdrawal: Option<Withdrawal>,
+    pub withdrawal: Option<LegacyWithdrawal>,
 }
 
 /// What has become of a vector from which git has gone back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Withdrawal {
+pub enum LegacyWithdrawal {
     Withdrawn,
     CommittedAgain,
 }
@@ -76,16 +79,6 @@ pub struct Adoption {
     pub commit: String,
     /// The name in that commit, which nothing has verified. Empty: it is not known.
     pub author: String,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Offer {
-    /// The vector that git had.
-    pub replaces: String,
-    /// Why a person has to decide.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub doubts: Vec<String>,
 }
 
 impl std::fmt::Display for Adoption {
@@ -105,38 +98,33 @@ impl InGit {
 
     /// Returns the vector that git has.
     pub fn present(&self) -> Option<&str> {
-        self.trail.first().map(|entry| &*entry.vector)
+        self.vectors.first().map(|entry| &*entry.vector)
     }
 
     pub fn entry(&self, vector: &str) -> Option<&Entry> {
-        self.trail.iter().find(|entry| entry.vector == vector)
+        self.vectors.iter().find(|entry| entry.vector == vector)
     }
 
-    /// Returns whether git has gone back from `vector` to an earlier one.
-    pub fn has_withdrawn(&self, vector: &str) -> bool {
-        self.entry(vector).is_some_and(|entry| entry.withdrawal == Some(Withdrawal::Withdrawn))
+    /// Returns the vector that git had at the set-up, unless that is forgotten.
+    pub fn first_vector(&self) -> Option<&str> {
+        self.vectors.last().filter(|_| self.vectors.len() < MAX_ENTRIES).map(|entry| &*entry.vector)
     }
 
     /// Returns whether going back to `vector` would undo a commit of another writer (V31).
     pub fn is_behind_adoption(&self, vector: &str) -> bool {
-        let mut later = self.trail.iter().take_while(|entry| entry.vector != vector);
+        let mut later = self.vectors.iter().take_while(|entry| entry.vector != vector);
         later.any(|entry| entry.is_adopted)
     }
 
-    /// Notes that git has got a vector. One that it has had before withdraws those that came after it (V32).
+    /// Notes that git has got a vector.
     pub fn enter(&mut self, mut entry: Entry) {
-        if let Some(position) = self.trail.iter().position(|known| known.vector == entry.vector) {
-            let known = self.trail.remove(position);
-            entry.has_skipped_gates = known.has_skipped_gates;
-            entry.withdrawal = known.withdrawal.map(|_| Withdrawal::CommittedAgain);
-            if known.withdrawal != Some(Withdrawal::Withdrawn) {
-                self.trail[..position].iter_mut().for_each(|left| left.withdrawal = Some(Withdrawal::Withdrawn));
-            }
+        if let Some(position) = self.vectors.iter().position(|known| known.vector == entry.vector) {
+            entry.has_skipped_gates = self.vectors.remove(position).has_skipped_gates;
         }
-        self.trail.insert(0, entry);
-        self.trail.truncate(MAX_ENTRIES);
-        while self.trail.iter().map(|entry| entry.vector.len()).sum::<usize>() > MAX_BYTES {
-            self.trail.pop();
+        self.vectors.insert(0, entry);
+        self.vectors.truncate(MAX_ENTRIES);
+        while self.vectors.iter().map(|entry| entry.vector.len()).sum::<usize>() > MAX_BYTES {
+            self.vectors.pop();
         }
     }
 }

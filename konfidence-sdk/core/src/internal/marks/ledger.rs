@@ -1,4 +1,4 @@
-//! What a Stage that is released through git shows to people. No release is decided on it (V40, V41).
+//! What a Stage that is released through git shows about its vectors, to people and to the stages after it (V40, V41, V46).
 //!
 //! It is on the Stage so that a reader needs neither a registry, nor the repository, nor a further permission.
 
@@ -61,9 +61,22 @@ pub struct Entry {
     /// If it was failing when it was last observed: the components in the failing workloads, as far as those are known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failing: Option<BTreeSet<String>>,
+    /// If its own pods or its sync were failing when it was last observed. That holds it in the next stage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Failure>,
+    /// The components whose workloads have had no pod of this version, because they are scaled to zero.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub without_pods: BTreeSet<String>,
     /// What [`Ledger::hotfixes`] was with it, for a rollback to it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub hotfixes: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Failure {
+    pub since: Timestamp,
+    /// What was seen first.
+    pub cause: String,
 }
 
 /// How versions have come into a stage's files.

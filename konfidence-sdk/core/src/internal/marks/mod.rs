@@ -22,7 +22,9 @@
 //! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
 //! | `unproven`, `recalled` | Stage | policy | promotion |
 //! | those of [`apps`] | Stage, promotion | git, promotion | git, promotion, policy |
-//! | those of [`ledger`] | Stage | git, policy | history, notification, users |
+//! | those of [`holds`] | Stage, promotion | git, promotion | git, promotion, policy |
+//! | [`version_history`] | Stage | git | git, promotion, policy |
+//! | those of [`ledger`] | Stage | git, policy | git, history, notification, users |
 //! | [`journal`] | Stage | policy, promotion, cluster | history, notification |
 //! | `activated` | Stage in another cluster | cluster, promotion | promotion, policy, application |
 //! | `taken-back` | Stage in another cluster | cluster | promotion, policy |
@@ -33,10 +35,12 @@
 #![cfg_attr(not(feature = "policy"), allow(dead_code))]
 
 pub mod apps;
+pub mod holds;
 pub mod incidents;
 pub mod journal;
 pub mod ledger;
 pub mod remote;
+pub mod version_history;
 
 use std::collections::BTreeMap;
 
@@ -383,7 +387,7 @@ pub fn has_gone_back(stage: &Stage, vector: &str) -> bool {
     let (later, earlier) = history.split_at(history.iter().position(|it| *it == vector).unwrap_or(0));
     is_rolled_back(stage, vector)
         || remote::is_taken_back(stage, vector)
-        || apps::InGit::of(stage).has_withdrawn(vector)
+        || version_history::is_withdrawn(stage, vector)
         || Abort::of(stage, vector).is_some()
         || later.last().is_some_and(|next| earlier.contains(next))
 }

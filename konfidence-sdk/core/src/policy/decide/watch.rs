@@ -12,6 +12,7 @@ use crate::event::Severity;
 use crate::internal::marks::apps::InGit;
 use crate::internal::marks::journal::Decision;
 use crate::internal::marks::ledger::note_passed;
+use crate::internal::marks::version_history::is_withdrawn;
 use crate::internal::marks::{
     Marked, RECALLED, Recall, UNPROVEN, generation, is_rolled_back, is_unproven, vector_history,
 };
@@ -118,7 +119,7 @@ impl Rules<'_> {
     fn recall(&self, draft: &mut Draft, reason: &str) {
         let (stage, vector, reason) = (&*self.view.stage, self.view.vector(), foreign(reason));
         let in_git = InGit::of(stage);
-        let is_good = |it: &String| it != vector && !is_rolled_back(stage, it) && !in_git.has_withdrawn(it);
+        let is_good = |it: &String| it != vector && !is_rolled_back(stage, it) && !is_withdrawn(stage, it);
         let to = vector_history(stage).into_iter().find(is_good).filter(|to| !in_git.is_behind_adoption(to));
         let note = format!("{vector}: {reason}");
         draft.events.push(STYLE.event(ObjectRef::of(stage), Severity::Warning, "WatchFailed", note));

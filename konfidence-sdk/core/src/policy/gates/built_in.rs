@@ -8,6 +8,7 @@ use kube::ResourceExt;
 use super::{GateState, Gates};
 use crate::internal::marks::apps::{ADOPTED, IN_GIT};
 use crate::internal::marks::has_gone_back;
+use crate::internal::marks::holds::Hold;
 use crate::internal::marks::incidents::is_rollback_stuck;
 use crate::internal::marks::{
     CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,
@@ -104,6 +105,8 @@ impl Gates<'_> {
         let is_unmerged = commit.is_some_and(|it| {
             it.reason == WaitingForMerge.as_str() && it.observed_generation == view.stage.metadata.generation
         });
+        // Neither has one that the domain `git` holds, and an approval has to be able to offer it again (V47).
+        let is_unmerged = is_unmerged || Hold::of(&view.stage).is_some();
         // Nothing aborts an adopted vector that never gets ready, so it must not keep its correction out (V31).
         let is_unready_adoption = view.stage.has(&ADOPTED) && view.is_changing() && view.candidate().is_none();
         if is_running

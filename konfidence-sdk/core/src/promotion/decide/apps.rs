@@ -1,28 +1,21 @@
-//! The config of an app in git: it adopts the commits of other writers, and asks a person about doubtful candidates (V30 to V34).
+//! The config of an app in git: it adopts the commits of other writers (V30).
 
 use std::collections::BTreeMap;
 
-use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig, annotation};
+use konfidence_types::{Stage, VectorPromotionConfig, annotation};
 use kube::ResourceExt;
 
 use super::creation::Creation;
 use super::member::Member;
+use super::offers::require_approval;
 use super::{Deciding, NeededChecks};
-use crate::internal::doubts::doubts;
-use crate::internal::marks::apps::{ADOPTED, APP, InGit, OFFER, Offer};
-use crate::internal::marks::{Abort, Marked, REASON, REQUIRE_SOURCE_ROLLOUT, ROLLBACK};
-use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
-use crate::promotion::objects::state::Phase;
+use crate::internal::marks::apps::{ADOPTED, APP, InGit};
+use crate::internal::marks::{Marked, REASON, REQUIRE_SOURCE_ROLLOUT, ROLLBACK};
+use crate::promotion::objects::new_promotion::{NewPromotion, promotion};
 use crate::promotion::snapshot::Snapshot;
 
 /// Maximum number of an app's candidates that wait.
 pub(super) const MAX_ON_OFFER: usize = 5;
-
-fn require_approval(promotion: &mut VectorPromotion, is_required: bool) {
-    promotion.spec.require_approval = is_required;
-    promotion.annotations_mut().remove(annotation::REQUIRES_APPROVAL);
-    promotion.annotations_mut().extend(is_required.then(|| (annotation::REQUIRES_APPROVAL.into(), true.to_string())));
-}
 
 /// Returns the pull request that `member` has to wait for, because a person has added something to it (V35).
 pub(in crate::promotion) fn amended_request(member: &Member, stage: &Stage) -> Option<String> {
@@ -39,29 +32,6 @@ impl Snapshot {
         let source = self.config.found().and_then(|config| self.source_stage(&config.spec.source).ok()?);
         source.map(InGit::of).unwrap_or_default()
     }
-
-    /// Returns what `promotion` would replace now, and what speaks against that.
-    fn offer(&self, promotion: &VectorPromotion) -> Option<Offer> {
-        let spec = &promotion.spec;
-        let in_git = InGit::of(&**self.target_stage(&spec.target).ok()?);
-        let replaces = in_git.present()?.into();
-        Some(Offer {
-            replaces,
-            doubts: doubts(&in_git, &self.source_in_git(), spec.source.landscape.as_ref()?, &spec.vector),
-        })
-    }
-
-    /// Notes on a promotion from drift what it replaces, and makes a doubtful one wait for approval.
-    pub(super) fn make_offer(&self, promotion: &mut VectorPromotion, target: &Stage) {
-        let Some(offer) = self.offer(promotion) else { return };
-        if !offer.doubts.is_empty() {
-            require_approval(promotion, true);
-        } else if offer.replaces == promotion.spec.vector && Abort::of(target, &target.spec.vector).is_some() {
-            // It only takes an aborted vector off the Stage, and changes nothing in git.
-            require_approval(promotion, false);
-        }
-        promotion.put(&OFFER, Some(&offer));
-    }
 }
 
 impl Deciding<'_> {
@@ -75,7 +45,7 @@ impl Deciding<'_> {
             return Ok(None);
         }
         let in_git = InGit::of(target);
-        let Some(request) = in_git.request else { return Ok(in_git.trail.is_empty().then_some(Creation::Adopting)) };
+        let Some(request) = in_git.request else { return Ok(in_git.vectors.is_empty().then_some(Creation::Adopting)) };
         if target.value(&ADOPTED).as_ref() == Some(&request) {
             return Ok(Some(Creation::Adopting));
         }
@@ -107,35 +77,5 @@ impl Deciding<'_> {
         promotion.put(&REASON, Some(&request.to_string()));
         promotion.put(&ADOPTED, Some(&request));
         Ok(Some(Creation::Create { promotion, corrections: 0 }))
-    }
-
-    /// Supersedes the pending members that rest on something that git no longer has. Drift offers the source's vector again.
-    pub(super) fn supersede_outdated(&mut self) {
-        for index in 0..self.members.len() {
-            let Some(member) = self.members.get(index).filter(|member| member.is_pending()) else { continue };
-            if let Some(cause) = self.why_outdated(member) {
-                let message = format!("vector {} is no longer offered, because {cause}", member.vector());
-                self.lock_is_refused |= !self.write_superseded(index, message, None);
-            }
-        }
-    }
-
-    fn why_outdated(&self, member: &Member) -> Option<String> {
-        let config = self.config().filter(|_| self.snapshot.is_of_app())?;
-        if let Some(adoption) = member.stored.value(&ADOPTED) {
-            let request = InGit::of(&**self.snapshot.target_stage(&member.stored.spec.target).ok()?).request;
-            return (request != Some(adoption)).then(|| "git has changed again".into());
-        }
-        let shown = member.stored.value(&OFFER)?;
-        let source = self.snapshot.source_in_git();
-        if source.has_withdrawn(member.vector()) {
-            return Some(format!("{} has gone back from it", config.spec.source));
-        }
-        let present = self.snapshot.offer(&member.stored).filter(|present| present.replaces != shown.replaces)?;
-        let waits_in_vain = member.phase == Phase::Waiting
-            && !member.approval_is_open()
-            && !requires_approval(config)
-            && source.present() == Some(member.vector());
-        (waits_in_vain || !present.doubts.is_empty()).then(|| format!("it would now replace {}", present.replaces))
     }
 }

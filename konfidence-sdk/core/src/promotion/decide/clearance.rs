@@ -50,6 +50,9 @@ impl Snapshot {
             promotion.put(&marks::REQUESTED_BY, requester.map(str::to_owned).as_ref());
             promotion.put(&marks::AUTOMATIC, requester.is_none().then_some(&true));
         }
+        if requester.is_some() && !promotion.has(&ROLLBACK) {
+            self.note_known_withdrawals(promotion);
+        }
         let source = self.source_stage(&promotion.spec.source).ok().flatten().and_then(|stage| stage.value(&MARK));
         let follows_source = !promotion.annotations().contains_key(annotation::OVERRULES) && !promotion.has(&ROLLBACK);
         if follows_source && source.is_some_and(|mark| mark.rollout) {

@@ -20,6 +20,7 @@ use kube::core::ResourceExt;
 
 use super::creation::Creation;
 use super::{Deciding, NeededChecks};
+use crate::internal::marks::holds::{Hold, is_renewal};
 use crate::promotion::objects::dropped_fields::dropped_gate;
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
 use crate::promotion::objects::source_gate::invalid_gate;
@@ -65,6 +66,9 @@ impl Deciding<'_> {
         if let Some(verdict) = self.recall(config, target)? {
             return Ok(verdict);
         }
+        if let Some(verdict) = self.offer_again(config, target)? {
+            return Ok(verdict);
+        }
         let source = match self.snapshot.source(&config.spec.source) {
             Ok(source) => source,
             Err(missing) => return Ok(Creation::Unresolved(missing)),
@@ -106,7 +110,11 @@ impl Deciding<'_> {
         if let Some(hold) = self.holds(config).find(|hold| hold.overrules.vector == source.vector) {
             return Ok(Creation::Held { promotion: hold.name, overrules: hold.overrules });
         }
-        if source.vector == target.spec.vector {
+        // A vector that has come from an earlier source, and that git has not committed, is offered again (V48).
+        let is_outdated = Hold::of(target)
+            .and_then(|hold| hold.new_source)
+            .is_some_and(|new| config.spec.source.landscape.as_ref() == Some(&new));
+        if source.vector == target.spec.vector && !is_outdated {
             return Ok(Creation::NoDrift);
         }
         if self.snapshot.is_of_app() && self.snapshot.source_in_git().present() != Some(&source.vector) {
@@ -119,7 +127,8 @@ impl Deciding<'_> {
         {
             return Ok(Creation::Pinned { promotion: newest.name() });
         }
-        let newest_here = self.members.iter().rev().find(|member| member.stored.spec.target == *wanted);
+        let mut here = self.members.iter().rev().filter(|member| member.stored.spec.target == *wanted);
+        let newest_here = here.find(|member| !is_renewal(&member.stored));
         if let Some(rejected) =
             newest_here.filter(|newest| newest.viewed == Phase::Rejected && newest.vector() == source.vector)
         {
@@ -140,7 +149,11 @@ impl Deciding<'_> {
             annotations.insert(annotation::FAILURES.to_owned(), failures.to_string());
         }
         let mut corrections = 0;
-        if !requires_approval(config) && !self.snapshot.is_of_app() && self.was_replaced(target, source, last) {
+        if !requires_approval(config)
+            && !self.snapshot.is_of_app()
+            && !is_outdated
+            && self.was_replaced(target, source, last)
+        {
             corrections = match self.next_correction(last) {
                 Ok(corrections) => corrections,
                 Err((corrections, until)) => return Ok(Creation::Contested { corrections, until }),

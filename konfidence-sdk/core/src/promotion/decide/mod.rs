@@ -8,7 +8,8 @@
 //!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
 //!   source_gate  R70       supersede what the source will not serve; store that a soak has ended
 //!   clearance G4           stamp the promotions that need the clearance of a policy
-//!   apps      V30-V34      adopt what git has; supersede offers that git has outdated
+//!   apps      V30          adopt what git has
+//!   offers    V33 V47 V48  ask a person about a vector that goes through git; supersede outdated offers
 //!   recall    G54          take a Stage back whose vector has failed its watch
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
@@ -33,6 +34,7 @@ mod execute;
 pub(super) mod exhausted;
 mod hold;
 pub(crate) mod member;
+mod offers;
 mod pacing;
 pub(crate) mod queue;
 mod recall;
@@ -58,6 +60,7 @@ use super::objects::state::Phase;
 use super::snapshot::Snapshot;
 use super::snapshot::verify::Check;
 use super::{Memory, Promotions};
+use crate::internal::marks::holds::is_renewal;
 use crate::kernel::{Decision, Facts, LiveChecks, Plan};
 
 /// Decides the plan for one config and all its promotions. Pure and total.
@@ -189,11 +192,12 @@ impl<'a> Deciding<'a> {
     }
 
     /// Returns the highest member that pins its vector in the view: one in progress, or one that can still run and is
-    /// not being deleted.
+    /// not being deleted. One that offers the target's own vector again pins nothing (V47).
     pub(super) fn newest_viewed_live(&self) -> Option<&Member> {
         self.members
             .iter()
             .rev()
+            .filter(|member| !is_renewal(&member.stored))
             .find(|member| member.viewed == Phase::InProgress || (member.viewed.may_yet_run() && !member.is_deleting()))
     }
 

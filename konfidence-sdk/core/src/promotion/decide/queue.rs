@@ -11,6 +11,7 @@ use super::member::Member;
 use super::write::Transition;
 use crate::condition::{Moves, merge};
 use crate::event::Severity;
+use crate::internal::marks::holds::is_renewal;
 use crate::promotion::objects::record::Record;
 use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::snapshot::controller_uid;
@@ -43,6 +44,7 @@ fn repeated_by(member: &Member, newest: Option<&Member>) -> Option<Successor> {
     let is_approved = || needs_approval(&member.stored) && member.approval_is_open();
     let newest = newest.filter(|_| member.phase == Phase::Waiting && !is_approved())?;
     let repeats = newest.order() > member.order()
+        && !is_renewal(&newest.stored)
         && newest.vector() == member.vector()
         && newest.stored.spec.target == member.stored.spec.target;
     repeats.then(|| Successor::of(newest))

@@ -14,6 +14,7 @@ use serde_json::json;
 use super::member::Member;
 use super::queue::Successor;
 use super::{Deciding, NeededChecks};
+use crate::internal::marks::holds::is_renewal;
 use crate::internal::marks::{GATED, REQUIRE_SOURCE_ROLLOUT};
 use crate::promotion::objects::source_gate::{awaits_source, soak};
 use crate::promotion::objects::state::Phase;
@@ -28,7 +29,9 @@ impl Deciding<'_> {
     /// source has moved on, so it will not serve theirs. A rollback by hand says nothing about the source.
     pub(super) fn supersede_unserved(&mut self) {
         let follows_source = |member: &Member| {
-            controller_uid(&member.stored).is_some() && !member.stored.annotations().contains_key(annotation::OVERRULES)
+            controller_uid(&member.stored).is_some()
+                && !is_renewal(&member.stored)
+                && !member.stored.annotations().contains_key(annotation::OVERRULES)
         };
         let Some(position) = self.members.iter().rposition(follows_source) else { return };
         let Some(newest) = self.members.get(position).cloned() else { return };

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use super::{Explainer, REMEDY, phrases};
-use crate::internal::marks::apps::OFFER;
+use crate::internal::marks::holds::OFFER;
 use crate::internal::marks::{Marked, has_application, has_withdrawn};
 use crate::kernel::FactState::{self, Blocked, Note, Waiting};
 use crate::kernel::gate::Verdict;
@@ -91,8 +91,8 @@ impl Explainer<'_> {
             let text = format!("was rolled back in {}, and still waits for approval", spec.source.name);
             return wait(Blocked, "Approval", text).remedied([Remedy::Reject { namespace, promotion }]);
         }
-        let text = match member.stored.value(&OFFER).filter(|offer| !offer.doubts.is_empty()) {
-            Some(offer) => format!("waits for approval, because {}", offer.doubts.join("; ")),
+        let text = match member.stored.value(&OFFER).filter(|offer| !offer.approval_reasons.is_empty()) {
+            Some(offer) => format!("waits for approval, because {}", offer.approval_reasons.join("; ")),
             None => "waits for approval".into(),
         };
         wait(Blocked, "Approval", text).remedied([Remedy::Approve { namespace, promotion }])

@@ -12,6 +12,7 @@ use super::version::split_vector;
 use crate::condition::foreign;
 use crate::internal::list;
 use crate::internal::marks::apps::InGit;
+use crate::internal::marks::version_history::is_withdrawn;
 use crate::internal::marks::{Abort, Marked, has_application, is_rolled_back};
 use crate::internal::vector_version::is_called;
 use crate::promotion::Phase;
@@ -75,7 +76,7 @@ impl<'a> Past<'a> {
         let in_git = InGit::of(self.stage);
         let left = in_git.present().filter(|_| Abort::of(self.stage, &self.stage.spec.vector).is_none());
         let is_good = |vector: &&str| {
-            !is_rolled_back(self.stage, vector) && !in_git.has_withdrawn(vector) && left != Some(vector)
+            !is_rolled_back(self.stage, vector) && !is_withdrawn(self.stage, vector) && left != Some(vector)
         };
         let mut good = self.earlier().into_iter().filter(is_good);
         let Some(vector) = good.next() else {

@@ -4,24 +4,22 @@ use std::collections::BTreeMap;
 
 use konfidence_sdk_base::document::{self, Mistake, read_names, read_stages};
 use konfidence_sdk_base::located;
-use konfidence_types::GoDuration;
 use konfidence_types::git::{GitField, GitTarget};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 
-use crate::access;
-use crate::fault::Fault;
 use crate::fields::{Form, path};
 use crate::glob::{self, APP, MAX_WILDCARDS};
 use crate::observe::Name;
 use crate::project::Project;
 use crate::project::config::{Names, Repository, require_name};
+use crate::project::stages::{StageReader, namespace_of, stage_entry};
 
 pub(super) const STAGE: &str = "{stage}";
 
 /// A repository whose apps are each promoted by themselves.
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[schemars(inline)]
 struct File {
     /// The namespace with the flows and policies of the project.
@@ -36,6 +34,9 @@ struct File {
     apps: Vec<AppsEntry>,
     /// The Helm release of Konfidence's controllers, as `NAMESPACE/RELEASE`. Absent: `konfidence-system/konfidence`.
     installation: Option<String>,
+    /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: no.
+    #[serde(default)]
+    require_running_pod: bool,
 }
 
 #[derive(JsonSchema)]
@@ -46,29 +47,12 @@ enum Stages {
     Settings(BTreeMap<String, Option<AppsStage>>),
 }
 
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-struct AppsStage {
+stage_entry!(AppsStage {
     /// The clusters with its Argo CD or Flux, as `konfidence cluster grant` names them. Absent: `in-cluster`, that of Konfidence.
     #[serde(default, deserialize_with = "read_names")]
     #[schemars(with = "Names")]
     cluster: Vec<String>,
-    /// Its branch. Absent: `git.branch`.
-    branch: Option<String>,
-    /// The earlier stage whose versions it gets. Absent: the stage before it.
-    from: Option<String>,
-    /// Whether a person approves each version. Absent: yes, unless a person merges its pull request.
-    approval: Option<bool>,
-    /// Whether a release is a pull request, and no direct commit.
-    #[serde(default)]
-    pull_request: bool,
-    /// Whether Konfidence merges that pull request when the host allows it.
-    #[serde(default)]
-    auto_merge: bool,
-    /// How long a release may take after its commit, such as `10m`.
-    #[schemars(with = "Option<String>")]
-    timeout: Option<GoDuration>,
-}
+} approval: "Whether a person approves each version. Absent: yes, unless a person merges its pull request.");
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
@@ -139,8 +123,6 @@ pub struct Environment {
     pub namespace: String,
     /// What the targets of its apps have in common.
     pub target: GitTarget,
-    pub(super) source: Option<String>,
-    pub(super) needs_approval: bool,
 }
 
 pub(in crate::project) fn has_apps(text: &str) -> bool {
@@ -240,36 +222,14 @@ impl AppsEntry {
 }
 
 impl File {
-    fn environment(&self, name: &str, stage: &AppsStage, earlier: &[Environment]) -> Result<Environment, Mistake> {
-        let place = format!("stages.{name}");
-        require_name("stages", name)?;
-        stage.cluster.iter().try_for_each(|cluster| require_name(&format!("{place}.cluster"), cluster))?;
-        let namespace = format!("{}-{name}-stage", self.project);
-        if namespace.len() > 63 || stage.cluster.len() > 16 {
-            return Err(Mistake::new(
-                place,
-                format!("it may have 16 clusters, and its namespace {namespace} 63 characters; shorten that"),
-            ));
+    fn environment(&self, name: &str, stage: &AppsStage, mut target: GitTarget) -> Result<Environment, Mistake> {
+        let place = format!("stages.{name}.cluster");
+        stage.cluster.iter().try_for_each(|cluster| require_name(&place, cluster))?;
+        if stage.cluster.len() > 16 {
+            return Err(Mistake::new(place, "a stage may have 16 clusters; split it"));
         }
-        if earlier.iter().any(|other| other.name == name) {
-            return Err(Mistake::new(place, "the file has this stage twice; remove one"));
-        }
-        if let Some(source) = stage.from.as_ref().filter(|source| earlier.iter().all(|other| other.name != **source)) {
-            return Err(Mistake::new(format!("{place}.from"), format!("{source} is no stage above it; name one")));
-        }
-        let mut target = self.git.target(stage.branch.as_ref());
-        target.pull_request = stage.pull_request || stage.auto_merge;
-        target.auto_merge = stage.auto_merge;
-        target.timeout = stage.timeout;
         target.app.get_or_insert_default().clusters.clone_from(&stage.cluster);
-        access::validate_texts(&target).map_err(|fault| match fault {
-            Fault::Repository(key, why) if stage.branch.is_none() => Mistake::new(format!("git.{key}"), why),
-            fault => Mistake::new(&place, fault),
-        })?;
-        let source = stage.from.clone().or(earlier.last().map(|last| last.name.clone()));
-        let is_merged_by_hand = stage.pull_request && !stage.auto_merge;
-        let needs_approval = stage.approval.unwrap_or(source.is_some() && !is_merged_by_hand);
-        Ok(Environment { name: name.into(), namespace, target, source, needs_approval })
+        Ok(Environment { name: name.into(), namespace: namespace_of(&self.project, name), target })
     }
 }
 
@@ -293,8 +253,15 @@ impl Apps {
             return Err(Mistake::new(if file.apps.is_empty() { "apps" } else { "stages" }, "write at least one entry"));
         }
         let mut environments = Vec::new();
+        let mut reader = StageReader {
+            project: &file.project,
+            git: &file.git,
+            requires_running_pod: file.require_running_pod,
+            merge_is_approval: true,
+            earlier: Vec::new(),
+        };
         for (name, stage) in &file.stages {
-            environments.push(file.environment(name, stage, &environments)?);
+            environments.push(file.environment(name, stage, reader.read(name, &stage.settings())?)?);
         }
         file.apps.iter().enumerate().try_for_each(|(index, entry)| entry.check(&format!("apps[{index}]")))?;
         let project = Project::without_stages(file.project, &file.git, file.installation.as_deref())?;

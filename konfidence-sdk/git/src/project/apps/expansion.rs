@@ -165,7 +165,7 @@ impl Apps {
 
     /// Returns the stage from which an app that has `stages` gets its versions in `stage`.
     fn source_of(&self, stage: usize, stages: &BTreeSet<usize>, skips_gaps: bool) -> Option<&String> {
-        let name = self.environments[stage].source.as_ref()?;
+        let name = self.environments[stage].target.flow.as_ref()?.source.as_ref()?;
         let source = self.environments.iter().position(|other| other.name == *name)?;
         if stages.contains(&source) {
             Some(name)
@@ -216,6 +216,7 @@ impl Expansion<'_> {
             let mut target = environment.target.clone();
             target.fields.extend(paired.iter().filter(|found| found.stage == index).map(|found| found.field.clone()));
             target.observe = entry.observed(app, &environment.name);
+            target.flow.get_or_insert_default().source = source_of(index).cloned();
             let settings = target.app.get_or_insert_default();
             settings.source = source_of(index).cloned();
             settings.changes = entry.changes.as_ref().map(|url| url.replace(crate::glob::APP, app));

@@ -6,8 +6,8 @@ use konfidence_sdk_core::internal::marks::apps::APP;
 use konfidence_sdk_core::internal::stages::is_of_app;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget};
-use konfidence_types::{Stage, annotation, label};
+use konfidence_types::git::{GIT_ACCESS, GitTarget};
+use konfidence_types::{Stage, annotation};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ use super::{AppStage, Expansion};
 use crate::observe::apps::{OWN_CLUSTER, clusters_of};
 use crate::observe::{Kind, Name};
 use crate::project::TEMPLATE;
-use crate::project::objects::{RBAC, grant, object};
+use crate::project::objects::{RBAC, deployment_target, flow, grant, landscape, object};
 use crate::{ClusterCache, access, fields, glob};
 
 /// With more namespaces of observed objects, the admin's list names only their kinds, so that it fits an annotation.
@@ -37,6 +37,8 @@ pub struct Changes {
     pub gone: BTreeMap<String, Key<Stage>>,
     /// Those whose files have a fault.
     pub broken: Vec<String>,
+    /// A sentence about each version that waits under rules that change.
+    pub offered_again: Vec<String>,
     /// The targets that stay although the files do not give them.
     kept: Vec<GitTarget>,
 }
@@ -52,11 +54,11 @@ impl Expansion<'_> {
         let files: BTreeSet<_> =
             self.stages.iter().flat_map(|stage| &stage.target.fields).map(|field| &field.file).collect();
         let mut changes = Changes::default();
-        for (holder, target) in live.iter().filter_map(|holder| Some((holder, holder.spec.git.as_ref()?))) {
-            let key = Key::<Stage>::new(holder.namespace().unwrap_or_default(), holder.name_any());
+        for (stored, target) in live.iter().filter_map(|stored| Some((stored, stored.spec.git.as_ref()?))) {
+            let key = Key::<Stage>::new(stored.namespace().unwrap_or_default(), stored.name_any());
             let landscape = landscapes.get(key.namespace());
             let name = landscape.map(|landscape| format!("{landscape}/{}", key.name()));
-            if let Some(landscape) = landscape.filter(|_| !is_of_app(holder)) {
+            if let Some(landscape) = landscape.filter(|_| !is_of_app(stored)) {
                 return Err(format!(
                     "{landscape} is released with `components`; run `konfidence detach stage/{landscape}` first"
                 ));
@@ -163,15 +165,7 @@ json!({"url": url, "branch": branch, "paths": paths, "patterns": self.writable(b
             object("Namespace", "", project, json!({"metadata": {"annotations": annotations}})),
             object("VectorTemplate", project, TEMPLATE, template),
         ];
-        for stage in &self.apps.environments {
-            objects.push(object(
-                "Namespace",
-                "",
-                &stage.namespace,
-                json!({"metadata": {"labels": {label::ADOPTABLE_BY: project}}}),
-            ));
-            objects.push(object("Landscape", project, &stage.name, json!({"spec": {"namespace": stage.namespace}})));
-        }
+        objects.extend(self.apps.environments.iter().flat_map(|stage| landscape(project, &stage.name)));
         if self.uses_own_cluster() {
             let name = format!("{}-observe-{project}", self.apps.project.installation.1);
             let kinds = ClusterCache::kinds().into_iter().filter(|kind| may_read_pods || kind.kind != "Pod");
@@ -213,20 +207,14 @@ json!({"url": url, "branch": branch, "paths": paths, "patterns": self.writable(b
     /// Returns the target, the Stage and the config of one app in one stage. The Stage is empty, and adopts what git has.
     pub fn objects_of(&self, stage: &AppStage<'_>) -> [Value; 3] {
         let AppStage { app, environment, target, .. } = stage;
-        let in_landscape = |landscape: &str| json!({"kind": "Stage", "landscape": landscape, "name": app});
-        let mut flow = json!({"metadata": {"annotations": {APP.name(): "true"}}});
-        flow["spec"] =
-            json!({"target": in_landscape(&environment.name), "requireApproval": environment.needs_approval});
-        flow["spec"]["source"] = json!({"kind": "VectorTemplate", "name": TEMPLATE});
-        if let Some(source) = target.app.as_ref().and_then(|app| app.source.as_ref()) {
-            flow["spec"]["source"] = in_landscape(source);
-            flow["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
-        }
-        let target = json!({"spec": {"type": GIT_TYPE, "connection": {"type": "local"}, "git": target}});
+        let name = flow_of(app, &environment.name);
+        let mut flow = flow(&self.apps.project.name, &name, (&environment.name, target), |_| app.clone());
+        flow["metadata"]["annotations"][APP.name()] = "true".into();
+        // The target comes first. It has all rules, so no vector passes between an old rule and its replacement (V48).
         [
-            object("DeploymentTarget", &environment.namespace, app, target),
+            deployment_target(&environment.namespace, app, target),
             object("Stage", &environment.namespace, app, json!({"spec": {}})),
-            object("VectorPromotionConfig", &self.apps.project.name, &flow_of(app, &environment.name), flow),
+            flow,
         ]
     }
 }

@@ -13,7 +13,8 @@ use crate::fields::discover::{discover, plain_name, why_skipped};
 use crate::fields::patterns::generalize;
 use crate::glob::{self, APP};
 use crate::project::Appliers;
-use crate::project::proposal::{git_line, scalar};
+use crate::project::proposal::{REQUIRE_RUNNING_POD, git_line, scalar};
+use crate::project::stages::rules_of;
 
 const GUESS: &str = "argocd/{app}-{stage}";
 
@@ -187,7 +188,8 @@ pub fn propose(
     remarks.extend(has_namesakes.then(|| {
         "the stages have objects with equal names, so each got a `cluster`; remove it where Konfidence runs".into()
     }));
-    let mut lines = vec![format!("project: {}", scalar(project)), git_line(remote), "stages:".into()];
+    let mut lines =
+        vec![format!("project: {}", scalar(project)), git_line(remote), REQUIRE_RUNNING_POD.into(), "stages:".into()];
     lines.extend(stages.iter().map(|(name, clusters)| match clusters.len() {
         0 if !has_namesakes => format!("  {}: {{}}", scalar(name)),
         _ => format!("  {}: {{cluster: {}}}", scalar(name), list(clusters.iter().chain(has_namesakes.then_some(name)))),
@@ -205,8 +207,9 @@ impl Apps {
             "stages:".into(),
         ];
         for stage in &self.environments {
-            let approval = stage.needs_approval || (stage.target.pull_request && !stage.target.auto_merge);
-            let from = stage.source.as_ref().map(|source| format!(", from: {}", scalar(source))).unwrap_or_default();
+            let rules = rules_of(&stage.target);
+            let approval = rules.require_approval || (stage.target.pull_request && !stage.target.auto_merge);
+            let from = rules.source.as_ref().map(|source| format!(", from: {}", scalar(source))).unwrap_or_default();
             lines.push(format!(
                 "  {}: {{branch: {}, approval: {approval}{from}}}",
                 scalar(&stage.name),

@@ -157,6 +157,15 @@ impl Fleet {
         self.wait(80);
     }
 
+    /// Releases a tag of another form, such as `2-eu` after `1-ok`, which needs an approval in each of `stages`.
+    fn release_approved(&mut self, app: &str, tag: &str, stages: &[&str]) {
+        self.release(&format!("dev/{app}"), tag);
+        for stage in stages {
+            assert!(self.approve(&format!("{stage}/{app}")), "{}", self.says(&format!("{stage}/{app}")));
+            self.wait(40);
+        }
+    }
+
     fn tag(&self, place: &str) -> String {
         self.host.git.file("main", place).unwrap().split(' ').nth(1).unwrap().into()
     }

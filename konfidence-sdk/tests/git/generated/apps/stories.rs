@@ -18,7 +18,7 @@ fn cart(prod: &str) -> Fleet {
 fn v34_what_differs_at_first_waits_and_five_stay_on_offer() {
     let mut fleet = Fleet::before_the_first_pass(&["cart"], "", false);
     fleet.release("dev/cart", "2-ok");
-    fleet.expect("staging/cart", "1-ok", "dev did not have cart 1-ok before 2-ok");
+    fleet.expect("staging/cart", "1-ok", "dev had cart 2-ok at the set-up already");
     assert!(fleet.approve("staging/cart"));
     (3..9).for_each(|number| fleet.release("dev/cart", &format!("{number}-ok")));
     fleet.expect("staging/cart", "8-ok", READY);
@@ -85,7 +85,7 @@ fn v32_a_revert_withdraws_and_a_second_commit_needs_approval() {
     fleet.expect("prod/cart", "1-ok", READY);
     fleet.expect("staging/cart", "2-ok", "warning: dev has gone back");
     fleet.release("dev/cart", "2-ok");
-    fleet.expect("prod/cart", "1-ok", "has gone back from it before");
+    fleet.expect("prod/cart", "1-ok", "has gone back from cart 2-ok before");
     assert_eq!(fleet.host.open_request(), None);
 }
 
@@ -148,11 +148,11 @@ fn v37_v38_each_cluster_confirms_and_any_one_can_fail() {
     fleet.release("dev/cart", "2-ok");
     fleet.expect("prod/cart", "2-ok", "in the cluster us has yet to fetch");
     fleet.paused.clear();
-    fleet.release("dev/cart", "3-eu");
+    fleet.release_approved("cart", "3-eu", &["staging", "prod"]);
     fleet.lost.insert("us");
     fleet.wait(100);
     fleet.expect("prod/cart", "2-ok", "in the cluster eu, Deployment shop/cart");
-    fleet.release("dev/cart", "4-ok");
+    fleet.release_approved("cart", "4-ok", &["staging"]);
     fleet.expect("prod/cart", "2-ok", "the cluster us does not answer");
     fleet.roll_back("prod/cart").unwrap();
     fleet.wait(10);
@@ -162,8 +162,8 @@ fn v37_v38_each_cluster_confirms_and_any_one_can_fail() {
 #[test]
 fn v27_an_image_that_is_seen_to_be_a_database_is_not_reverted() {
     let mut fleet = Fleet::new(&["ledger"], "", false);
-    fleet.release("dev/ledger", "2-staging");
-    fleet.wait(80);
+    fleet.release_approved("ledger", "2-staging", &["staging"]);
+    fleet.wait(120);
     fleet.expect("staging/ledger", "2-staging", "could lose data");
 }
 
@@ -205,11 +205,11 @@ fn v36_at_rest_more_apps_send_no_more_requests() {
 #[test]
 fn v35_a_newer_candidate_does_not_close_a_revert() {
     let mut fleet = cart("from: dev, pullRequest: true");
-    fleet.release("dev/cart", "2-eu");
+    fleet.release_approved("cart", "2-eu", &["prod"]);
     fleet.host.squash(&fleet.host.open_request().unwrap(), "prod/cart");
     fleet.wait(150);
     let revert = fleet.host.open_request().unwrap();
-    fleet.release("dev/cart", "3-ok");
+    fleet.release_approved("cart", "3-ok", &["prod"]);
     assert_eq!(fleet.host.git.open_pull_requests(), [revert]);
     fleet.host.decline();
     fleet.wait(40);

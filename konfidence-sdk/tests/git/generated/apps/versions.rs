@@ -35,7 +35,9 @@ fn v40_each_cell_says_what_runs_waits_or_has_failed() {
     {
         fleet.commit(place, tag);
     }
-    fleet.wait(240);
+    fleet.wait(80);
+    assert!(fleet.approve("staging/web"));
+    fleet.wait(200);
     let expected = [
         "3-ok | 3-ok | 1-ok → 3-ok waits for approval",
         "1-ok | 1-ok | 2-fix hotfix",
@@ -84,8 +86,9 @@ fn v41_v43_a_review_has_the_evidence_of_all_skipped_versions() {
     assert_eq!((&*seen.version, seen.not_examined.len()), ("2-ok", 2));
     fleet.release("prod/web", "1-fix");
     let review = fleet.review("web");
-    assert!(review.warnings[0].contains("hotfix web 1-fix in prod is lost") && !review.is_named_by(&seen.version));
-    fleet.release("dev/web", "3-staging");
+    assert!(review.warnings.iter().any(|it| it.contains("hotfix web 1-fix in prod is lost")), "{review:#?}");
+    assert!(!review.is_named_by(&seen.version));
+    fleet.release_approved("web", "3-staging", &["staging"]);
     fleet.wait(240);
     assert_eq!(fleet.review("web").vector, seen.vector);
 }

@@ -107,7 +107,7 @@ impl<'a> Deciding<'a> {
                     "This run is a restored copy and does nothing; a new run upgrades what is left",
                 );
             }
-            None if draft.adopt() => return Ok(()),
+            None if draft.adopt()? => return Ok(()),
             None => draft.advance()?,
         }
         draft.write()
@@ -131,7 +131,7 @@ impl<'a> RunDraft<'a, '_> {
     }
 
     /// Adds what is missing of finalizer, identity, checkpoint and owner (U8), and returns whether something was.
-    fn adopt(&mut self) -> bool {
+    fn adopt(&mut self) -> Checked<bool> {
         let mut metadata = self.run.metadata.clone();
         if !self.run.finalizers().iter().any(|finalizer| finalizer == RUN_FINALIZER) {
             metadata.finalizers.get_or_insert_default().push(RUN_FINALIZER.into());
@@ -145,6 +145,8 @@ impl<'a> RunDraft<'a, '_> {
         let owners = self.run.owner_references();
         let plan = self.view.plan_of(self.run).filter(|plan| !plan.is_deleting());
         if let Some(plan) = plan.filter(|plan| owners.iter().all(|owner| owner.uid != plan.id())) {
+            // A deletion with `--cascade=orphan` removes the reference, and the cache may not show that deletion yet.
+            self.deciding.confirm(UpgradeCheck::Plan)?;
             let controls = owners.iter().all(|owner| owner.controller != Some(true));
             metadata.owner_references.get_or_insert_default().push(owner_reference(plan, controls));
         }
@@ -153,7 +155,7 @@ impl<'a> RunDraft<'a, '_> {
             let write = Write::edit(self.run, |run| run.metadata = metadata);
             self.deciding.plan.push(steps::write(UpgradeAction::Adopt(self.run.name().into()), write));
         }
-        differs
+        Ok(differs)
     }
 
     fn advance(&mut self) -> Checked<()> {

@@ -4,11 +4,12 @@ use jiff::Timestamp;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::{ADOPTED, Adoption, Entry, IN_GIT, InGit};
+use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
 use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_core::text::OneLine;
 
-use super::goal::{Cause, Goal};
-use super::release;
+use crate::decide::goal::{Cause, Goal};
+use crate::decide::{eligibility, release};
 use crate::exchange::Answer;
 use crate::fault::Fault;
 use crate::load::View;
@@ -55,7 +56,7 @@ pub(super) fn adopt(
     if vector? != view.wanted.vector || !is_answered {
         return Ok(None);
     }
-    let goal = Goal { placed: &view.wanted, values: answer.values.clone(), cause: Cause::Person };
+    let goal = Goal { stage_vector: &view.wanted, values: answer.values.clone(), cause: Cause::Person };
     let mut release = release::new(view, record, &goal, answer, now);
     release.is_adopted = true;
     release.link = edit.adoption.as_ref().map(|adoption| release::link_to(view, &adoption.commit));
@@ -79,22 +80,32 @@ pub(super) fn tell_stage(view: &View, app: &App, now: Timestamp) -> Option<Step<
     let committed = record.committed.as_ref().map(|release| (release.vector.clone(), release.is_adopted));
     let present = in_git.request.as_ref().map(|request| (request.vector.clone(), true)).or(committed);
     if let Some((vector, is_adopted)) = present.filter(|(vector, _)| in_git.present() != Some(vector)) {
-        let has_skipped_gates = (is_adopted && !app.source_name.is_empty() && !in_git.trail.is_empty())
+        let has_skipped_gates = (is_adopted && view.source_name().is_some() && !in_git.vectors.is_empty())
             || app.source.entry(&vector).is_some_and(|entry| entry.has_skipped_gates);
+        if in_git.vectors.is_empty() {
+            in_git.source_at_set_up = app.source.present().map(str::to_owned);
+        }
         in_git.enter(Entry { vector, is_adopted, has_skipped_gates, withdrawal: None });
     }
     let amended = record.pending.as_ref().filter(|pending| pending.release.is_amended && !pending.release.goes_back);
     in_git.amended = amended.and_then(|pending| pending.release.link.clone());
     in_git.is_remote = clusters_of(&view.target) != [OWN_CLUSTER];
     in_git.observed_since = app.lost.is_empty().then(|| in_git.observed_since.unwrap_or(to_the_second(now)));
-    let write = || Write::edit(&*view.stage, |stage| stage.put(&IN_GIT, Some(&in_git)));
-    (in_git != app.in_git && !in_git.trail.is_empty()).then(|| Step::write(Action::NoteGit, write()))
+    if in_git == app.in_git || in_git.vectors.is_empty() {
+        return None;
+    }
+    // Promotion offers a vector as soon as it stands here, and then looks for its versions in the history.
+    let write = Write::edit(&*view.stage, |stage| {
+        stage.put(&IN_GIT, Some(&in_git));
+        eligibility::shown_history(view).inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
+    });
+    Some(Step::write(Action::NoteGit, write))
 }
 
 /// Returns the write that says why an app has not got its first vector.
 pub(super) fn report_fault(view: &View, fault: &Fault) -> Option<Step<GitReleases>> {
     let stored = InGit::of(&*view.stage);
-    let is_new = view.target.app.is_some() && stored.trail.is_empty();
+    let is_new = stored.vectors.is_empty();
     let in_git = InGit { fault: Some(foreign(&fault.to_string())), ..stored.clone() };
     (is_new && in_git != stored)
         .then(|| Step::write(Action::NoteGit, Write::edit(&*view.stage, |stage| stage.put(&IN_GIT, Some(&in_git)))))

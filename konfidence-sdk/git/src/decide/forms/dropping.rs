@@ -4,9 +4,9 @@ use jiff::Timestamp;
 use konfidence_sdk_core::internal::named::{Choices, is_same_version};
 use konfidence_sdk_core::kernel::{Step, Write};
 
-use super::confirmed;
-use super::guards::reverts_by_itself;
-use crate::load::{Placed, View};
+use crate::decide::confirmed;
+use crate::decide::guards::reverts_by_itself;
+use crate::load::{StageVector, View};
 use crate::record::Phase;
 use crate::versions::versions_in_name;
 use crate::{Action, GitReleases};
@@ -26,7 +26,7 @@ pub(super) fn tell_assembly(view: &View, now: Timestamp) -> Vec<Step<GitReleases
     }
     if let Some(abort) = view.abort() {
         let kept = newer.filter(|release| release.phase.is_watched());
-        let kept = kept.map_or(active.clone(), |it| Placed { id: it.id.clone(), vector: it.vector.clone() });
+        let kept = kept.map_or(active.clone(), |it| StageVector { id: it.id.clone(), vector: it.vector.clone() });
         leave_out(view, &mut choices, &view.wanted.vector, &kept, &view.wanted.vector, abort.by.is_empty());
     } else if view.is_active(&view.wanted.id) {
         // A newer version has succeeded, or a retry.
@@ -56,7 +56,7 @@ pub(super) fn tell_assembly(view: &View, now: Timestamp) -> Vec<Step<GitReleases
 }
 
 /// Notes the versions in which the vector `dropped` differs from `kept`.
-fn leave_out(view: &View, choices: &mut Choices, dropped: &str, kept: &Placed, after: &str, is_automatic: bool) {
+fn leave_out(view: &View, choices: &mut Choices, dropped: &str, kept: &StageVector, after: &str, is_automatic: bool) {
     let record = &view.record;
     let (Some(dropped), Some(kept)) = (record.versions.get(dropped), record.versions.get(&kept.vector)) else { return };
     for (name, version) in dropped {

@@ -1,5 +1,9 @@
 //! A bare, shallow clone of one branch. It has only the blobs that were read, if the host can send those later.
 
+mod history;
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -58,6 +62,7 @@ pub(super) struct Mirror {
     texts: BTreeMap<String, Vec<(String, String)>>,
     /// The size of the texts that were read and are no longer kept. The clone still has them.
     garbage: usize,
+    index: history::Index,
 }
 
 fn scratch_failure(why: impl std::fmt::Display) -> GitError {
@@ -85,6 +90,7 @@ impl Mirror {
             last_log: None,
             texts: BTreeMap::new(),
             garbage: 0,
+            index: history::Index::default(),
         }
     }
 
@@ -102,14 +108,20 @@ impl Mirror {
             let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(folder.path().join(name));
             file.and_then(|mut file| writeln!(file, "{text}")).map_err(scratch_failure)?;
         }
-        command::run(&self.remote, folder.path(), &["init", "--quiet", "--bare", "--template="], "").await??;
+        let init = ["init", "--quiet", "--bare", "--template="];
+        command::run(&self.remote, folder.path(), &init, "", command::MAX_OUTPUT).await??;
         *self = Self { folder: Some(folder), outage: self.outage.take(), ..Self::new(&self.remote) };
         Ok(())
     }
 
     async fn git(&mut self, arguments: &[&str], input: &str) -> Result<String, GitError> {
+        command::text(self.git_up_to(command::MAX_OUTPUT, arguments, input).await?)
+    }
+
+    /// Returns the first `limit` bytes of the output.
+    async fn git_up_to(&mut self, limit: usize, arguments: &[&str], input: &str) -> Result<Vec<u8>, GitError> {
         let folder = self.folder.take().ok_or_else(|| scratch_failure("git was interrupted"))?;
-        let output = command::run(&self.remote, folder.path(), arguments, input).await?;
+        let output = command::run(&self.remote, folder.path(), arguments, input, limit).await?;
         self.folder = Some(folder);
         output
     }
@@ -133,7 +145,8 @@ impl Mirror {
         let began = Instant::now();
         let branch = format!("+refs/heads/{}:refs/fetched", self.remote.branch);
         self.deepened.clear();
-        let fetched = self.git(&[&FETCH[..], &[&branch]].concat(), "").await;
+        let depth = format!("--depth={}", if self.index.is_used() { history::POLL_DEPTH } else { 1 });
+        let fetched = self.git(&[&FETCH[..], &[&depth, &branch]].concat(), "").await;
         self.outage = fetched.clone().err().map(|error| (Instant::now(), error));
         fetched?;
         let head = self.git(&["rev-parse", "refs/fetched"], "").await?.trim().to_owned();
@@ -209,16 +222,23 @@ impl Mirror {
         self.look_up(commit, paths).await?;
         let unread = paths.iter().filter_map(|path| {
             let (mode, id) = self.lookup(commit, path)?.clone().ok()??;
-            let is_known = self.texts.get(path).into_iter().flatten().any(|(known, _)| *known == id);
-            (mode != "040000" && !is_known).then_some(id + "\n")
+            (mode != "040000" && self.kept_text(path, &id).is_none()).then_some(id)
         });
-        let unread: Vec<_> = unread.collect();
-        if unread.len() > 1 {
-            let fetch = "-c fetch.negotiationAlgorithm=noop fetch --quiet --no-tags --filter=blob:none --stdin origin";
-            // A host without filters has sent all blobs already, and refuses this.
-            _ = self.git(&fetch.split(' ').collect::<Vec<_>>(), &unread.concat()).await;
-        }
+        self.fetch_blobs(unread.collect()).await;
         Ok(())
+    }
+
+    async fn fetch_blobs(&mut self, ids: BTreeSet<String>) {
+        if ids.len() > 1 {
+            let fetch = "-c fetch.negotiationAlgorithm=noop fetch --quiet --no-tags --filter=blob:none --stdin origin";
+            let input = Vec::from_iter(ids).join("\n") + "\n";
+            // A host without filters has sent all blobs already, and refuses this.
+            _ = self.git(&fetch.split(' ').collect::<Vec<_>>(), &input).await;
+        }
+    }
+
+    fn kept_text(&self, path: &str, id: &str) -> Option<&String> {
+        self.texts.get(path)?.iter().find(|(known, _)| known == id).map(|(_, text)| text)
     }
 
     pub(super) async fn read(&mut self, commit: &str, paths: &[String]) -> Result<Files, GitError> {
@@ -231,7 +251,7 @@ impl Mirror {
     }
 
     async fn text(&mut self, path: &str, mode: &str, id: String) -> Result<String, GitError> {
-        if let Some((_, text)) = self.texts.get(path).into_iter().flatten().find(|(known, _)| *known == id) {
+        if let Some(text) = self.kept_text(path, &id) {
             return Ok(text.clone());
         }
         let arguments = if mode == "040000" { ["ls-tree", "--name-only", &id] } else { ["cat-file", "blob", &id] };

@@ -1,0 +1,90 @@
+use std::process::Command;
+use std::time::Duration;
+
+use konfidence_sdk::git::{Git, HistoryRequest, HistoryStart, Remote};
+use tempfile::TempDir;
+
+use crate::git::GitProgram;
+
+/// A repository whose file `tag` has a number.
+struct Origin {
+    folder: TempDir,
+    remote: Remote,
+    git: GitProgram,
+}
+
+impl Origin {
+    fn new() -> Option<Self> {
+        real_apiserver::tools::has(&["git"], "the history of files").then_some(())?;
+        let folder = tempfile::tempdir().unwrap();
+        let remote = Remote::new(format!("file://{}", folder.path().display()), "main");
+        let origin = Self { folder, remote, git: GitProgram::default().allowing_plain(true) };
+        origin.shell("git init -qb main; git config uploadpack.allowFilter true; git config user.name a; git config user.email a@b");
+        Some(origin)
+    }
+
+    /// Runs a script in the repository. `put FILE TEXT` makes a commit.
+    fn shell(&self, script: &str) -> String {
+        let script = format!(r#"put() {{ printf %s "$2" >"$1"; git add -A; git commit -qm "$2"; }}; {script}"#);
+        let output = Command::new("sh").args(["-ec", &script]).current_dir(self.folder.path()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap().trim().into()
+    }
+
+    /// Adds so many commits that change another file.
+    fn keep_busy(&self, commits: usize) {
+        let commit = r"commit refs/heads/main\ncommitter a <a@b> 0 +0000\ndata 0\n";
+        self.shell(&format!(
+            r#"for n in $(seq {commits}); do printf '{commit}'; [ $n != 1 ] || echo 'from main^0'
+               printf 'M 644 inline other\ndata <<E\n%s\nE\n' $n; done | git fast-import --quiet; git reset -q --hard"#
+        ));
+    }
+
+    async fn history(&self, since: Option<&str>, is_deep: bool) -> (HistoryStart, String) {
+        let mut request = HistoryRequest::default();
+        request.head = self.git.head(&self.remote, Duration::ZERO).await.unwrap();
+        (request.since, request.paths, request.is_deep) = (since.map(str::to_owned), vec!["tag".into()], is_deep);
+        let history = self.git.history(&self.remote, &request).await.unwrap().unwrap();
+        (
+            history.start,
+            history.revisions.iter().map(|(_, files)| files.get("tag").map_or("-", String::as_str)).collect(),
+        )
+    }
+
+    /// Returns the number of objects that the clone has fetched, counting each as often as it was sent.
+    async fn fetched_objects(&self) -> usize {
+        let clone = self.git.mirror(&self.remote).await.unwrap().folder().unwrap().display().to_string();
+        self.shell(&format!("git -C '{clone}' count-objects -v | sed -n 's/in-pack: //p'")).parse().unwrap()
+    }
+}
+
+#[tokio::test]
+async fn v45_a_history_follows_the_first_parents() {
+    let Some(origin) = Origin::new() else { return };
+    let first = origin.shell("put tag 1; git rev-parse HEAD");
+    origin.shell(
+        "git checkout -qb side; put tag 8; put tag 2; git checkout -q main; put 'a b' x; git merge -q --no-edit side",
+    );
+    let removed = origin.shell("git rm -q tag; git commit -qm gone; put tag 1; put tag 3; git rev-parse HEAD");
+    assert_eq!(origin.history(None, false).await, (HistoryStart::Root, "12-13".into()));
+    assert_eq!(origin.history(Some(&first), false).await, (HistoryStart::Since, "2-13".into()));
+    origin.shell("git reset -q --hard HEAD~3; put tag 4");
+    assert_eq!(origin.history(Some(&removed), false).await, (HistoryStart::Root, "124".into()));
+}
+
+#[tokio::test]
+async fn v45_a_history_ends_at_its_limits_and_a_poll_reads_only_new_commits() {
+    let Some(origin) = Origin::new() else { return };
+    origin.shell("put tag 1; put tag 2");
+    origin.keep_busy(1100);
+    let known = origin.shell("put tag 3; git rev-parse HEAD");
+    assert_eq!(origin.history(None, false).await, (HistoryStart::Cut, "23".into()));
+    assert_eq!(origin.history(None, true).await, (HistoryStart::Root, "123".into()));
+
+    let before = origin.fetched_objects().await;
+    origin.shell("put tag 4; put tag 3");
+    assert_eq!(origin.history(Some(&known), false).await, (HistoryStart::Since, "43".into()));
+    // Two commits, their trees, and their texts.
+    let fetched = origin.fetched_objects().await - before;
+    assert!((3..=6).contains(&fetched), "{fetched}");
+}

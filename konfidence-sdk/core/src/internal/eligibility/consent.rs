@@ -1,0 +1,123 @@
+//! What people have decided about a promotion, and what they had been shown by then (V25, V47).
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use konfidence_types::{VectorPromotion, annotation};
+use kube::ResourceExt;
+use serde::{Deserialize, Serialize};
+
+use crate::internal::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
+use crate::internal::marks::{AUTOMATIC, Marked, REQUESTED_BY, ROLLBACK};
+use crate::promotion::{approval_comment, split_vector};
+
+/// Who wants a vector in a stage.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Origin {
+    /// A flow has promoted it.
+    #[default]
+    Flow,
+    /// A person has named it, with `konfidence promote`.
+    Person,
+    /// It is a revert or a rollback, which only the gates can hold.
+    Return,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Consent {
+    pub origin: Origin,
+    /// The Landscape from which it was offered. `None`: it comes from a template, or no promotion has written it.
+    pub source: Option<String>,
+    /// Whether a promotion has written it that no person has approved.
+    pub lacks_approval: bool,
+    /// When a person approved it, or else named it.
+    pub decided_at: Option<Timestamp>,
+    /// Whether that person has named its version.
+    pub names_version: bool,
+    /// The vector that it was shown to replace.
+    pub replaces: Option<String>,
+    /// The keys of the objections that were shown. `None`: an earlier release, which had no keys, has offered it.
+    pub shown: Option<BTreeSet<String>>,
+}
+
+impl Consent {
+    pub fn of(promotion: &VectorPromotion) -> Self {
+        let is_by_hand = !promotion.has(&AUTOMATIC) && promotion.has(&REQUESTED_BY)
+            || promotion.annotations().contains_key(annotation::OVERRULES);
+        let approved_at = promotion.status.as_ref().and_then(|status| Some(status.approval.as_ref()?.approved_at.0));
+        let named_at = promotion.creation_timestamp().filter(|_| is_by_hand).map(|time| time.0);
+        let offer = promotion.value(&OFFER);
+        let comment = approval_comment(promotion).unwrap_or_default();
+        Self {
+            origin: match is_by_hand {
+                _ if promotion.has(&ROLLBACK) => Origin::Return,
+                true => Origin::Person,
+                false => Origin::Flow,
+            },
+            source: promotion.spec.source.landscape.clone(),
+            lacks_approval: !promotion.status.as_ref().is_some_and(is_approved),
+            decided_at: approved_at.or(named_at),
+            names_version: names(comment, version_of(&promotion.spec.vector)) || (is_by_hand && approved_at.is_none()),
+            replaces: offer.as_ref().map(|offer| offer.replaces.clone()),
+            shown: offer.map_or_else(|| Some(promotion.value(&KNOWN_WITHDRAWALS).unwrap_or_default()), |it| it.shown),
+        }
+    }
+
+    /// Returns whether a person has decided on it at all.
+    pub(super) fn is_given(&self) -> bool {
+        self.decided_at.is_some()
+    }
+
+    /// Returns whether a person has decided on it after they were shown the objection with this key.
+    pub(super) fn covers(&self, key: &str) -> bool {
+        self.is_given() && self.shown.as_ref().is_some_and(|shown| shown.contains(key))
+    }
+
+    /// Returns whether a person has decided on it during a state that began at `since`. Without that time, the key decides.
+    pub(super) fn covers_state(&self, key: &str, since: Option<Timestamp>) -> bool {
+        since.map_or(self.covers(key), |since| self.decided_at.is_some_and(|decided_at| since <= decided_at))
+    }
+}
+
+fn is_approved(status: &konfidence_types::VectorPromotionStatus) -> bool {
+    let approved = konfidence_types::condition(&status.conditions, konfidence_types::condition_type::APPROVED);
+    approved.is_some_and(|approved| approved.status == "True")
+}
+
+/// Returns the name by which a comment consents to `vector`.
+pub fn version_of(vector: &str) -> &str {
+    split_vector(vector).map_or(vector, |(_, version)| version)
+}
+
+/// Returns whether `comment` has the whole `name`, and not only a longer name that contains it.
+pub fn names(comment: &str, name: &str) -> bool {
+    let is_in_name = |letter: char| letter.is_alphanumeric() || "-_+=/@".contains(letter);
+    comment.match_indices(name).any(|(start, _)| {
+        // A full stop ends a sentence, unless the name goes on after it.
+        let after = comment[start + name.len()..].trim_start_matches('.');
+        let before = comment[..start].trim_end_matches('.');
+        !before.ends_with(is_in_name) && !after.starts_with(is_in_name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn v25_consent_matches_whole_names() {
+        for (comment, expected) in [
+            ("api=1.4.1", true),
+            ("It replaces api=1.4.1.", true),
+            ("replaces admin-api=1.4.1 and `api=1.4.1`, as agreed", true),
+            ("web=2,api=1.4.1", true),
+            ("admin-api=1.4.1", false),
+            ("v2.api=1.4.1", false),
+            ("api=1.4.10", false),
+            ("api=1.4.1.2", false),
+            ("api=1.4.1-rc1", false),
+            ("", false),
+        ] {
+            assert_eq!(super::names(comment, "api=1.4.1"), expected, "{comment}");
+        }
+    }
+}

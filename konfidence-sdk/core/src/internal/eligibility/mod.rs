@@ -1,0 +1,126 @@
+//! Whether a version may enter a stage through git now (V45 to V49).
+//!
+//! [`objections`] is the one function that decides this. Promotion calls it when it offers a candidate, the domain `git` before
+//! each commit, merge and commit status, and the review to tell an approver. Each caller passes the newest facts that it has.
+//!
+//! | module | has |
+//! |---|---|
+//! | `candidate` | the facts, and how they are read from Stages |
+//! | `consent` | what people have decided |
+//! | `history` | the objections that follow from what git has had |
+//! | `tags` | the order of two tags |
+
+mod candidate;
+pub mod consent;
+mod history;
+pub mod tags;
+#[cfg(test)]
+mod tests;
+
+pub use candidate::{AppFacts, Candidate, Histories, Settings, SourceHealth};
+pub use consent::{Consent, Origin};
+pub use history::withdrawals;
+
+use super::versions::{Change, committed_changes};
+
+/// The key of the objection that a version fails in its source. Only a comment that names the version lifts it (V25).
+pub const FAILING: &str = "failing";
+
+/// What follows from an objection, from the mildest to the most final.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    /// A gate of a policy is closed. An open pull request stays.
+    WaitsForGates,
+    /// A cluster of the stage itself does not answer. An open pull request stays.
+    WaitsForCluster,
+    /// It waits until the cause ends, or until a person approves it. An open pull request stays.
+    Held,
+    /// It waits for an approval, and its pull request is closed.
+    NeedsApproval,
+    /// The stage has another source now, from which it has to be offered again.
+    Outdated,
+    /// Its source has gone back from it, so it is aborted.
+    Withdrawn,
+}
+
+/// One reason why a version may not enter a stage now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Objection {
+    pub effect: Effect,
+    /// A sentence without a remedy. It stays the same while its cause lasts.
+    pub text: String,
+    /// What identifies its cause, if an approval covers that only after it was shown.
+    pub key: Option<String>,
+}
+
+impl Objection {
+    fn new(effect: Effect, text: impl Into<String>) -> Self {
+        Self { effect, text: text.into(), key: None }
+    }
+
+    fn with_key(self, key: impl Into<String>) -> Self {
+        Self { key: Some(key.into()), ..self }
+    }
+}
+
+/// Returns why `candidate` may not enter its stage now, with the most final reason first. It may enter if there is none.
+pub fn objections(candidate: &Candidate, histories: &Histories) -> Vec<Objection> {
+    let mut all = Vec::new();
+    if candidate.is_gated {
+        all.push(Objection::new(Effect::WaitsForGates, "a gate has closed"));
+    }
+    if candidate.consent.origin == Origin::Return {
+        return all;
+    }
+    let changes = committed_changes(&candidate.present, &candidate.versions);
+    all.extend(history::of_components(candidate));
+    if !changes.is_empty() {
+        all.extend(candidate.lost_cluster.clone().map(|loss| Objection::new(Effect::WaitsForCluster, loss)));
+        all.extend(of_settings(candidate));
+        all.extend(history::of_changes(candidate, histories, &changes));
+        all.extend(of_source(candidate, &changes));
+    }
+    all.sort_by_key(|objection| std::cmp::Reverse(objection.effect));
+    all
+}
+
+/// Holds a promotion to the settings that the stage has now, which may have changed since it was offered (V48).
+fn of_settings(candidate: &Candidate) -> Option<Objection> {
+    let Candidate { stage, settings, consent, .. } = candidate;
+    let sources = consent.source.as_ref().zip(settings.source.as_ref());
+    if let Some((then, now)) = sources.filter(|(then, now)| then != now && consent.origin == Origin::Flow) {
+        return Some(Objection::new(Effect::Outdated, format!("it came from {then}, and {stage} now follows {now}")));
+    }
+    (settings.requires_approval && consent.lacks_approval)
+        .then(|| Objection::new(Effect::NeedsApproval, format!("{stage} now requires an approval")))
+}
+
+/// Holds a version that fails in its source, cannot be seen there, or has never had a pod (V46, V49).
+fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
+    let Candidate { settings, consent, .. } = candidate;
+    let Some(source) = &settings.source else { return Vec::new() };
+    let mut all = Vec::new();
+    let mut hold = |key: &str, text: String| all.push(Objection::new(Effect::Held, text).with_key(key));
+    let SourceHealth { failing, unreachable, without_pods } = &candidate.source;
+    if let Some((cause, since)) = failing
+        && !(consent.names_version && consent.covers_state(FAILING, *since))
+    {
+        hold(FAILING, format!("it fails in {source}: {cause}"));
+    }
+    if let Some((cause, since)) = unreachable
+        && !consent.covers_state("unreachable", *since)
+    {
+        hold("unreachable", format!("it cannot be seen in {source}: {cause}"));
+    }
+    let never_run = changes.iter().find(|change| without_pods.contains(&change.component));
+    if let Some(Change { component, to: Some(version), .. }) = never_run
+        && settings.requires_running_pod
+        && !consent.is_given()
+    {
+        hold(
+            "no-pod",
+            format!("no pod has run {component} {version}, because its workloads in {source} have no replicas"),
+        );
+    }
+    all
+}

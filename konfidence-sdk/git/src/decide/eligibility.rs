@@ -1,0 +1,217 @@
+//! The facts with which the one check before each write is called, and the hold that follows from its answer (V45 to V49).
+
+use jiff::Timestamp;
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::internal::eligibility::{
+    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, objections, withdrawals,
+};
+use konfidence_sdk_core::internal::marks::Allowance;
+use konfidence_sdk_core::internal::marks::holds::{Hold, Offer, promoted_by};
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
+use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
+use konfidence_types::Conditions;
+use konfidence_types::deployer::DeployerReason::{ClusterUnreachable, Held, WaitingForPolicy};
+use kube::ResourceExt;
+
+use super::{forms, goal};
+use crate::evidence::ReleaseCheck;
+use crate::exchange::Answer;
+use crate::fields::{self, Values};
+use crate::load::{StageVector, View};
+use crate::observe::Sight;
+use crate::record::{Health, Pending, Phase, Record, Release};
+use crate::versions::vector_of;
+
+/// Number of a component's newest versions for which a Stage repeats what the earlier stages say. The next stage offers five.
+const MAX_REPEATED: usize = 6;
+
+/// Returns the histories as the Stages have recorded them.
+pub(super) fn recorded_histories(view: &View) -> Histories {
+    Histories { own: view.history(), earlier: earlier_histories(view, usize::MAX), fault: view.source.fault.clone() }
+}
+
+fn earlier_histories(view: &View, count: usize) -> Vec<(String, VersionHistory)> {
+    let stages = view.earlier_stages().take(count);
+    stages.map(|it| (it.name.clone(), it.stage.as_deref().map(VersionHistory::of).unwrap_or_default())).collect()
+}
+
+/// Returns the history that the Stage shows. Promotion reads only a stage and its source, so that has the earlier stages' word too.
+pub(super) fn shown_history(view: &View) -> Option<VersionHistory> {
+    let mut history = view.record.history.clone()?;
+    let mut source = earlier_histories(view, 1);
+    source.retain(|(_, history)| !history.components.is_empty());
+    let expects_record = forms::of(view).follows_git();
+    for (component, entries) in &history.components {
+        let newest = entries.iter().take(MAX_REPEATED);
+        history
+            .upstream
+            .extend(newest.flat_map(|entry| withdrawals(&source, component, &entry.version, expects_record)));
+    }
+    Some(history)
+}
+
+/// Returns what people have decided about the wanted vector.
+pub(super) fn consent(view: &View) -> Consent {
+    let consent = view.promotion.as_deref().map(|promotion| Consent::of(promotion)).unwrap_or_default();
+    if goal::goes_back(view, &view.wanted.id) { Consent { origin: Origin::Return, ..consent } } else { consent }
+}
+
+/// Returns the facts about the wanted vector, unless git has it, it is aborted, or its versions are not known.
+pub(super) fn wanted(view: &View, record: &Record, now: Timestamp) -> Option<Candidate> {
+    let is_committed = record.committed.as_ref().is_some_and(|release| release.id == view.wanted.id);
+    if is_committed || view.is_adoption() || view.is_active(&view.wanted.id) || view.abort().is_some() {
+        return None;
+    }
+    let values = goal::values_of(view, record, &view.wanted)?.ok()?;
+    Some(candidate(view, record, &view.wanted, &values, consent(view), now))
+}
+
+/// Returns the facts about the version of a pull request, which may have stayed open beside a newer vector (V35).
+pub(super) fn proposed(view: &View, record: &Record, pending: &Pending, now: Timestamp) -> Candidate {
+    let Release { id, vector, values, goes_back, .. } = &pending.release;
+    let mut consent = if *id == view.wanted.id { consent(view) } else { pending.consent.clone() };
+    if *goes_back {
+        consent.origin = Origin::Return;
+    }
+    candidate(view, record, &StageVector { id: id.clone(), vector: vector.clone() }, values, consent, now)
+}
+
+fn candidate(
+    view: &View,
+    record: &Record,
+    StageVector { id, vector }: &StageVector,
+    values: &Values,
+    consent: Consent,
+    now: Timestamp,
+) -> Candidate {
+    let all = &view.target.fields;
+    let versions = fields::versions(all, values).unwrap_or_default();
+    let present = record.present_values().and_then(|values| fields::versions(all, values).ok());
+    let flow = view.target.flow.clone().unwrap_or_default();
+    let mut candidate = Candidate {
+        stage: view.landscape.clone(),
+        versions: Versions::from_iter(&versions),
+        present: present.as_ref().map_or_else(|| present_in_history(record), Versions::from_iter),
+        present_vector: match (&record.committed, &record.edit) {
+            (Some(committed), None) => committed.vector.clone(),
+            _ => vector_of(&present.unwrap_or_default()),
+        },
+        settings: Settings {
+            source: view.source_name().map(str::to_owned),
+            requires_approval: flow.require_approval,
+            requires_running_pod: flow.require_running_pod,
+        },
+        // A pull request that has stayed open has no allowance of its own. That of the vector behind it shows the same gates.
+        is_gated: !view.is_active(id) && !Allowance::lets_begin(&*view.stage, &view.wanted.id, now),
+        lost_cluster: view.loss().cloned(),
+        consent,
+        ..Candidate::default()
+    };
+    if candidate.consent.origin != Origin::Return {
+        let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
+        let facts = AppFacts::of(&*view.stage, source, vector);
+        candidate.app = facts.map(|facts| AppFacts { is_retried: is_retried(view, record, values), ..facts });
+        candidate.source = source_health(view, &candidate, vector, &versions, now);
+    }
+    candidate
+}
+
+/// Returns what git has for a Stage that has no record of a release yet.
+fn present_in_history(record: &Record) -> Versions {
+    let components = record.history.iter().flat_map(|history| &history.components);
+    components.filter_map(|(name, entries)| Some((name, &entries.first()?.version))).collect()
+}
+
+/// Returns whether git has our own revert of `values`. The Stage then asks for them only because a person has retried them.
+fn is_retried(view: &View, record: &Record, values: &Values) -> bool {
+    record.committed.as_ref().is_some_and(|last| {
+        let is_revert = last.goes_back && !last.is_adopted && view.is_active(&last.id);
+        is_revert && fields::differing(&view.target.fields, &last.replaced, values).is_empty()
+    })
+}
+
+/// Returns what the source has recorded about a candidate, and what its cluster shows at this moment.
+fn source_health(
+    view: &View,
+    candidate: &Candidate,
+    vector: &str,
+    versions: &crate::versions::Versions,
+    now: Timestamp,
+) -> SourceHealth {
+    let stages: Vec<_> = view.earlier_stages().map_while(|earlier| earlier.stage.as_deref()).collect();
+    let Some(stage) = stages.first() else { return SourceHealth::default() };
+    let ledgers: Vec<_> = stages.iter().map(|stage| Ledger::of(*stage)).collect();
+    let mut health = SourceHealth::recorded(candidate, vector, &Vec::from_iter(&ledgers), stage.conditions());
+    let source = &view.source;
+    let since = health.unreachable.take().and_then(|(_, since)| since);
+    health.unreachable = source.loss.clone().map(|loss| (loss, since));
+
+    let changes = committed_changes(&candidate.present, &candidate.versions);
+    let mut release = Release { phase: Phase::Running, ..Release::default() };
+    release.changed = changes.into_iter().map(|change| change.component).collect();
+    fields::complete(&source.target.fields, &mut release.values, versions);
+    let check = ReleaseCheck::new(&source.target, &release, &view.record.charts, None, now);
+    // Where no pods are read, only the applier can tell, and only about the vector that git has there.
+    let is_in_source = ledgers[0].entries.first().is_some_and(|entry| entry.vector == vector);
+    let degraded = source.observed.iter().find(|object| {
+        is_in_source
+            && object.sight != Sight::Pods
+            && object.neighbours.is_none()
+            && object.before().health == Health::Degraded
+    });
+    let seen =
+        check.failing_pods(&source.observed).or(degraded.map(|object| format!("{} is not healthy", object.name)));
+    health.failing = health.failing.or(seen.map(|cause| (foreign(&cause), None)));
+    health
+}
+
+/// Returns the objections to `candidate`, with the histories of `answer` if there is one.
+pub(super) fn check(view: &View, candidate: &Candidate, answer: Option<&Answer>) -> Vec<Objection> {
+    let recorded = recorded_histories(view);
+    objections(
+        candidate,
+        &match answer {
+            Some(answer) => answer.readings.over(recorded),
+            None => recorded,
+        },
+    )
+}
+
+/// Returns those of the `objections` about which a person can do something.
+fn holding(objections: &[Objection]) -> &[Objection] {
+    let end = objections.iter().position(|objection| objection.effect < Effect::Held);
+    &objections[..end.unwrap_or(objections.len())]
+}
+
+/// Returns what promotion is told about the wanted vector, so that it offers that again.
+pub(super) fn hold(view: &View, candidate: &Candidate, objections: &[Objection]) -> Option<Hold> {
+    let first = holding(objections).first().filter(|first| first.effect != Effect::Withdrawn)?;
+    let renews = Some(promoted_by(&*view.stage).into());
+    Some(Hold {
+        vector: view.wanted.vector.clone(),
+        offer: Offer { renews, ..Offer::new(&candidate.present_vector, holding(objections)) },
+        new_source: candidate.settings.source.clone().filter(|_| first.effect == Effect::Outdated),
+    })
+}
+
+/// Returns what the Stage says about the wanted vector, if anything speaks against it.
+pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objection]) -> Option<Verdict> {
+    let first = objections.first()?;
+    let reasons = holding(objections).iter().map(|objection| &*objection.text).collect::<Vec<_>>().join("; ");
+    let changed = committed_changes(&candidate.present, &candidate.versions).into_iter().next();
+    let subject = changed.filter(|_| candidate.app.is_none()).map_or(view.stage.name_any(), |change| change.component);
+    let approve = format!("`konfidence approve {subject} --to {}`", view.landscape);
+    Some(match first.effect {
+        Effect::WaitsForGates => {
+            let message = "the vector waits for the policies of the Stage; `konfidence status` shows their gates";
+            (WaitingForPolicy, message.into())
+        }
+        Effect::WaitsForCluster => (ClusterUnreachable, first.text.clone()),
+        Effect::Held => (Held, format!("it is held, because {reasons}; it goes on when that ends, or after {approve}")),
+        Effect::NeedsApproval => (Held, format!("it needs an approval, because {reasons}; review it with {approve}")),
+        Effect::Outdated => (Held, format!("{}, so it is offered again once it has run there", first.text)),
+        Effect::Withdrawn => (Held, first.text.clone()),
+    })
+}

@@ -1,0 +1,213 @@
+//! The versions that git has had for a stage, from the first-parent log of its branch (V45).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use konfidence_sdk_core::internal::eligibility::{Histories, tags};
+use konfidence_sdk_core::internal::marks::version_history::{Departure, VersionHistory};
+use konfidence_sdk_core::internal::versions::{Versions, tag};
+use konfidence_types::git::GitField;
+
+use super::{Exchange, Question};
+use crate::record::Pending;
+use crate::{Files, Git, GitError, HistoryRequest, HistoryStart, Remote, fields};
+
+/// The place of one stage in git.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Branch {
+    /// Its Landscape.
+    pub(crate) stage: String,
+    pub(crate) remote: Remote,
+    pub(crate) fields: Vec<GitField>,
+}
+
+/// The history of one stage up to one commit.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Reading {
+    fields: Vec<GitField>,
+    /// The recorded history that it continues.
+    recorded: Arc<VersionHistory>,
+    head: String,
+    pub(crate) history: Arc<VersionHistory>,
+}
+
+impl Reading {
+    /// Returns whether it has all that `recorded` has. Another process may have recorded more in the meantime.
+    pub(crate) fn continues(&self, recorded: &VersionHistory) -> bool {
+        *self.recorded == *recorded || *self.history == *recorded
+    }
+}
+
+/// The histories of a stage and of the stages before it, up to the head of an answer.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Readings {
+    pub(crate) own: Option<Arc<Reading>>,
+    /// By Landscape.
+    earlier: BTreeMap<String, Arc<Reading>>,
+    /// Why one is missing.
+    fault: Option<String>,
+}
+
+impl Readings {
+    /// Returns the `recorded` histories, continued as far as git was read.
+    pub(crate) fn over(&self, mut recorded: Histories) -> Histories {
+        if let Some(own) = &self.own {
+            recorded.own.clone_from(&own.history);
+        }
+        for (stage, history) in &mut recorded.earlier {
+            if let Some(reading) = self.earlier.get(stage) {
+                let upstream = std::mem::take(&mut history.upstream);
+                *history = VersionHistory { upstream, ..VersionHistory::clone(&reading.history) };
+            }
+        }
+        recorded.fault = recorded.fault.or(self.fault.clone());
+        recorded
+    }
+}
+
+fn versions_in(fields: &[GitField], files: &Files) -> Versions {
+    Versions::from_iter(fields::versions_in(fields, files))
+}
+
+/// The reads for the history of one stage.
+struct Reader<'a> {
+    git: &'a dyn Git,
+    remote: &'a Remote,
+    fields: &'a [GitField],
+    head: &'a str,
+    /// The versions that later stages have. Their candidates need to find those in this history.
+    needed: &'a [Versions],
+}
+
+impl Reader<'_> {
+    /// Continues `recorded` up to the head. After a `last` reading, only the commits since that one are read.
+    async fn read(&self, recorded: &VersionHistory, last: Option<&Arc<Reading>>) -> Result<Arc<Reading>, GitError> {
+        let last = last.filter(|last| last.fields == self.fields && last.continues(recorded));
+        let (known, since) = last.map_or((recorded, &*recorded.commit), |last| (&*last.history, &*last.head));
+        if let Some(last) = last.filter(|last| last.head == self.head && !self.lacks_needed(known)) {
+            return Ok(last.clone());
+        }
+        let present = self.git.read(self.remote, self.head, &fields::files(self.fields)).await?;
+        let present = versions_in(self.fields, &present);
+        let mut history = self.continued(known, Some(since).filter(|since| !since.is_empty()), false, &present).await?;
+        if self.needs_more(known, &history) {
+            history = self.continued(known, None, true, &present).await?;
+        }
+        let history = Arc::new(history);
+        let recorded = if *history == *recorded { history.clone() } else { Arc::new(recorded.clone()) };
+        Ok(Arc::new(Reading { fields: self.fields.into(), recorded, head: self.head.into(), history }))
+    }
+
+    async fn continued(
+        &self,
+        known: &VersionHistory,
+        since: Option<&str>,
+        is_deep: bool,
+        present: &Versions,
+    ) -> Result<VersionHistory, GitError> {
+        let paths = fields::files(self.fields);
+        let request = HistoryRequest { head: self.head.into(), since: since.map(str::to_owned), paths, is_deep };
+        let Some(log) = self.git.history(self.remote, &request).await? else {
+            let mut history = VersionHistory { is_cut: true, is_deep: true, ..known.clone() };
+            history.record(self.head, present);
+            history.trim(present);
+            return Ok(history);
+        };
+        let revisions: Vec<_> =
+            log.revisions.iter().map(|(id, files)| (&**id, versions_in(self.fields, files))).collect();
+        // In a busy repository, the last change of a quiet app may be older than all that is read.
+        let joins = log.start == HistoryStart::Cut
+            && since.is_some()
+            && revisions.first().is_some_and(|(_, oldest)| known.is_at(oldest));
+        let is_continuation = log.start == HistoryStart::Since || joins;
+        let mut history = if is_continuation {
+            known.clone()
+        } else {
+            VersionHistory { is_cut: log.start == HistoryStart::Cut, is_deep, ..VersionHistory::default() }
+        };
+        for (commit, versions) in &revisions {
+            history.record(commit, versions);
+        }
+        history.record(self.head, present);
+        if !is_continuation {
+            history.keep(known);
+        }
+        history.trim(present);
+        Ok(history)
+    }
+
+    fn lacks_needed(&self, history: &VersionHistory) -> bool {
+        let mut needed = self.needed.iter().flat_map(Versions::iter);
+        history.is_cut
+            && !history.is_deep
+            && needed.any(|(component, version)| history.entry(component, version).is_none())
+    }
+
+    /// Returns whether older commits have to be read, now that `known` has become `history`.
+    fn needs_more(&self, known: &VersionHistory, history: &VersionHistory) -> bool {
+        let entries = || history.components.iter().flat_map(|(name, all)| all.iter().map(move |entry| (name, entry)));
+        let has_gap = entries().any(|(component, entry)| {
+            entry.departure == Some(Departure::Unknown) && known.entry(component, &entry.version) != Some(entry)
+        });
+        // A version that is not clearly higher may be one that the stage has had long ago.
+        let may_be_return = entries().any(|(component, entry)| {
+            let is_new = !known.commit.is_empty() && known.entry(component, &entry.version).is_none();
+            is_new && known.present(component).is_some_and(|before| !tags::is_higher(tag(before), tag(&entry.version)))
+        });
+        has_gap || self.lacks_needed(history) || (history.is_cut && !history.is_deep && may_be_return)
+    }
+}
+
+impl Exchange {
+    /// Reads the histories up to `head`. A failure holds a candidate, and must not keep a revert from its commit.
+    pub(super) async fn read_histories(&self, git: &dyn Git, head: &str) -> Readings {
+        let Question { remote, target, earlier, .. } = &self.question;
+        let last = self.last.as_ref().map(|last| &last.readings);
+        let mut readings = Readings::default();
+        let own = Reader { git, remote, fields: &target.fields, head, needed: &self.needed };
+        match own.read(&self.recorded.own, last.and_then(|last| last.own.as_ref())).await {
+            Ok(reading) => readings.own = Some(reading),
+            Err(why) => readings.fault = Some(why.to_string()),
+        }
+        for branch in earlier {
+            match self.read_earlier(git, branch, head, last.and_then(|last| last.earlier.get(&branch.stage))).await {
+                Ok(reading) => _ = readings.earlier.insert(branch.stage.clone(), reading),
+                Err(why) => readings.fault = Some(why.to_string()),
+            }
+        }
+        readings
+    }
+
+    async fn read_earlier(
+        &self,
+        git: &dyn Git,
+        branch: &Branch,
+        own_head: &str,
+        last: Option<&Arc<Reading>>,
+    ) -> Result<Arc<Reading>, GitError> {
+        let Branch { stage, remote, fields } = branch;
+        let head =
+            if *remote == self.question.remote { own_head.into() } else { git.head(remote, self.max_age).await? };
+        let recorded = self.recorded.earlier.iter().find(|(name, _)| name == stage).map(|(_, history)| history.clone());
+        let recorded = VersionHistory { upstream: Vec::new(), ..recorded.unwrap_or_default() };
+        Reader { git, remote, fields, head: &head, needed: &[] }.read(&recorded, last).await
+    }
+
+    /// Returns the histories as they are at this moment, before a status turns green or a pull request is merged.
+    pub(super) async fn newest_histories(&self, git: &dyn Git, head: &str) -> Histories {
+        let fresh = Self { max_age: Duration::ZERO, ..self.clone() };
+        fresh.read_histories(git, head).await.over(self.recorded.clone())
+    }
+
+    /// Returns whether the branch has had the values of `pending`, although another writer has changed them since (V7).
+    pub(super) async fn has_passed_through(&self, git: &dyn Git, pending: &Pending, head: &str) -> bool {
+        let Question { remote, target, .. } = &self.question;
+        let (since, paths) = (Some(pending.parent.clone()), fields::files(&target.fields));
+        let request = HistoryRequest { head: head.into(), since, paths, is_deep: false };
+        let Ok(Some(log)) = git.history(remote, &request).await else { return false };
+        let released = fields::versions(&target.fields, &pending.release.values).unwrap_or_default();
+        log.start == HistoryStart::Since
+            && log.revisions.iter().any(|(_, files)| fields::versions_in(&target.fields, files) == released)
+    }
+}

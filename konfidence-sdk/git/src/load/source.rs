@@ -1,0 +1,142 @@
+//! What is read about the earlier stages while a version waits to enter this one (V45, V46).
+//!
+//! The source's own Stage may be a poll behind, or may not have run since a restart. So its pods are read here too.
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::holds::{HELD, OFFER, promoted_by};
+use konfidence_sdk_core::promotion::Phase;
+use konfidence_sdk_core::store::{Index, Query, StoreError, Strict};
+use konfidence_types::VectorPromotion;
+use konfidence_types::git::GitTarget;
+use kube::ResourceExt;
+
+use super::{Read, Sibling, View};
+use crate::exchange::Branch;
+use crate::fault::Fault;
+use crate::grants::Grants;
+use crate::observe::Observed;
+use crate::observe::read::Observer;
+use crate::record::Record;
+use crate::{GitReleases, access, evidence, observe};
+
+const PROMOTIONS_BY_CONFIG: Index<Strict<VectorPromotion>> = Index::<Strict<VectorPromotion>>::new("config", |it| {
+    Vec::from_iter(it["spec"]["vectorPromotionConfigName"].as_str().map(str::to_owned))
+})
+.selectable("spec.vectorPromotionConfigName");
+
+#[derive(Default)]
+pub(crate) struct Source {
+    /// Its target, with the images that it has learnt.
+    pub(crate) target: GitTarget,
+    pub(crate) observed: Vec<Observed>,
+    /// Why its cluster cannot be read.
+    pub(crate) loss: Option<String>,
+    pub(crate) is_connecting: bool,
+    /// The places in git of the source, and of the stages before it.
+    pub(crate) branches: Vec<Branch>,
+    /// Why one of those is missing.
+    pub(crate) fault: Option<String>,
+    /// The promotion that has offered the held vector again, if a person has rejected that.
+    pub(crate) rejected: Option<Arc<Strict<VectorPromotion>>>,
+}
+
+/// Returns the Landscape that a target follows, as far as the target says that.
+pub(crate) fn named_by(target: &GitTarget) -> Option<&str> {
+    target.flow.as_ref().map_or_else(|| target.app.as_ref()?.source.as_deref(), |flow| flow.source.as_deref())
+}
+
+impl View {
+    /// Returns the Landscape that the Stage follows. A target from an earlier set-up leaves that to its promotion.
+    pub(crate) fn source_name(&self) -> Option<&str> {
+        let of_promotion = || self.promotion.as_ref()?.spec.source.landscape.as_deref();
+        named_by(&self.target).or_else(|| of_promotion().filter(|_| self.target.flow.is_none()))
+    }
+
+    /// Returns the stages before this one that are released through git, beginning with its source.
+    pub(crate) fn earlier_stages(&self) -> impl Iterator<Item = &Sibling> {
+        let find = |name: &str| self.siblings.iter().find(|sibling| sibling.name == name && sibling.target.is_some());
+        let source = self.source_name().and_then(find);
+        let chain = std::iter::successors(source, move |stage| find(named_by(stage.target.as_ref()?)?));
+        chain.take(self.siblings.len())
+    }
+
+    /// Returns whether a vector that is no revert and no rollback has yet to be committed or merged.
+    fn has_candidate(&self) -> bool {
+        let is_committed = self.record.committed.as_ref().is_some_and(|release| release.id == self.wanted.id);
+        let is_over = is_committed || self.is_active(&self.wanted.id) || self.is_adoption() || self.abort().is_some();
+        self.record.pending.as_ref().is_some_and(|pending| !pending.release.goes_back)
+            || !(is_over || self.is_rollback() || self.wanted.vector.is_empty())
+    }
+}
+
+pub(super) async fn load(
+    domain: &GitReleases,
+    read: &Read<'_>,
+    view: &View,
+    grants: &Grants,
+) -> Result<Source, StoreError> {
+    let mut source = Source::default();
+    if !view.has_candidate() {
+        return Ok(source);
+    }
+    source.rejected = rejected_offer(read, view).await?;
+    for stage in view.earlier_stages() {
+        match branch_of(stage, grants) {
+            Ok(branch) => source.branches.push(branch),
+            Err(why) => source.fault = Some(format!("{}: {why}", stage.name)),
+        }
+    }
+    match view.earlier_stages().next() {
+        Some(stage) => observe_source(domain, read, stage, grants, &mut source).await,
+        // Without the Landscapes of its project, a Stage cannot look for its source.
+        None if domain.cluster.get().is_none() => {}
+        None => {
+            source.fault = named_by(&view.target).map(|name| format!("{name} is not set up; run `konfidence setup`"))
+        }
+    }
+    Ok(source)
+}
+
+fn branch_of(stage: &Sibling, grants: &Grants) -> Result<Branch, Fault> {
+    let target = stage.target.clone().unwrap_or_default();
+    let (remote, _) = grants.open(grants.admit(&target)?)?;
+    Ok(Branch { stage: stage.name.clone(), remote, fields: target.fields })
+}
+
+/// A source that cannot be read holds the candidate, and must not keep this Stage from a revert. So this never fails.
+async fn observe_source(domain: &GitReleases, read: &Read<'_>, stage: &Sibling, grants: &Grants, source: &mut Source) {
+    let (Some(target), Some(deployment_target)) = (&stage.target, &stage.deployment_target) else { return };
+    let Ok(access) = grants.admit(target) else { return };
+    let Ok((_, kubeconfigs)) = grants.open(access) else { return };
+    let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
+    source.target.clone_from(target);
+    evidence::learning::complete(&mut source.target, &Record::of(deployment_target).images);
+    if target.app.is_some() {
+        let (clusters, app) = (domain.clusters.as_deref(), deployment_target.name_any());
+        let sighting = observe::apps::observe(clusters, &kubeconfigs, &app, &source.target, &is_granted);
+        source.observed = sighting.observed;
+        source.loss = sighting.lost.into_iter().next();
+        source.is_connecting = sighting.is_connecting;
+        return;
+    }
+    let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
+    match super::observe(observer, target, &[]).await {
+        Ok(observed) => source.observed = observed,
+        Err(error) => source.loss = Some(error.to_string()),
+    }
+}
+
+/// Reads live whether a person has rejected the held vector, so that the end of the hold does not release it after all (V47).
+async fn rejected_offer(read: &Read<'_>, view: &View) -> Result<Option<Arc<Strict<VectorPromotion>>>, StoreError> {
+    let Some(promotion) = view.promotion.as_ref().filter(|_| view.stage.has(&HELD)) else { return Ok(None) };
+    let query = Query::within(promotion.namespace().unwrap_or_default())
+        .by(PROMOTIONS_BY_CONFIG, &promotion.spec.vector_promotion_config_name);
+    let renewed = Some(promoted_by(&*view.stage));
+    let mut all = read.live().list(&query).await?.items.into_iter();
+    Ok(all.find(|other| {
+        Phase::of_promotion(other) == Phase::Rejected
+            && other.value(&OFFER).is_some_and(|offer| offer.renews.as_deref() == renewed)
+    }))
+}

@@ -1,0 +1,90 @@
+//! A project with `components` whose stage prod follows the simulated stage dev.
+
+use futures::executor::block_on;
+use konfidence_sdk::store::{Key, Namespace, ObjectStore, Patch};
+use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk::types::{Landscape, Stage};
+use serde_json::json;
+
+use super::appliers::Tool::{ArgoCd, Values};
+use super::{COMPONENTS, Shop, tags_in, vector_of, with};
+use crate::host::URL;
+
+const FILE: &str = "dev/prod.yaml";
+
+impl Shop {
+    /// Adds prod, with `v1` in git, and asks it for `web` at `tag`.
+    fn promote_to_prod(&mut self, tag: &str) {
+        let store = self.world.store.clone();
+        self.world.host.git.commit("main", FILE, &json!({"spec": {"values": self.first}}).to_string());
+        let labels = json!({"konfidence.cloud/type": "landscape", "konfidence.cloud/landscape": "prod", "konfidence.cloud/parent": "shop"});
+        store.insert_raw::<Namespace>(json!({"metadata": {"name": "prod", "labels": labels}})).unwrap();
+        for (name, namespace) in [("dev", "shop"), ("prod", "prod")] {
+            let landscape = json!({"metadata": {"namespace": "shop", "name": name}, "spec": {}, "status": {"namespace": namespace}});
+            store.insert_raw::<Landscape>(landscape).unwrap();
+        }
+        let fields =
+            COMPONENTS.map(|name| json!({"component": name, "file": FILE, "path": format!("spec.values.{name}")}));
+        let git = json!({
+            "url": URL, "branch": "main", "observe": ["Application/shop/prod"], "fields": fields,
+            "pullRequest": true, "flow": {"source": "dev"},
+        });
+        let metadata = json!({"namespace": "prod", "name": "prod"});
+        let spec = json!({"type": "konfidence.cloud/git", "connection": {"type": "local"}, "git": git});
+        store.insert_raw::<DeploymentTarget>(json!({"metadata": metadata, "spec": spec})).unwrap();
+        store.insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": vector_of(&self.first)}})).unwrap();
+        self.wait(20);
+        let (stage, vector) = (self.prod(), vector_of(&with(&self.first, &[("web", tag)])));
+        block_on(store.patch(&Key::of(&stage), &Patch::edit(&stage, |stage| stage.spec.vector = vector))).unwrap();
+        self.wait(10);
+        assert_eq!(self.is_green(), Some(true), "{:?}", self.prod().status);
+    }
+
+    fn prod(&self) -> Stage {
+        (*block_on(self.world.store.get(&Key::<Stage>::new("prod", "prod"))).unwrap().unwrap()).clone()
+    }
+
+    /// Returns the status of the open pull request.
+    fn is_green(&self) -> Option<bool> {
+        let head = self.world.host.open_request()?.head;
+        self.world.host.state().gates.iter().rfind(|(commit, _)| *commit == head).map(|(_, is_green)| *is_green)
+    }
+
+    #[track_caller]
+    fn expect_prod(&self, is_green: Option<bool>, text: &str) {
+        let says = json!(self.prod().status).to_string();
+        assert!(self.is_green() == is_green && says.contains(text), "{:?} {says}", self.is_green());
+        assert_eq!(tags_in(&self.world.host.git.file("main", FILE).unwrap()), self.first);
+    }
+}
+
+fn with_web_in_dev(tool: super::Tool, tag: &str) -> Shop {
+    let mut shop = Shop::new(tool, true, &json!({}));
+    shop.release(&[("web", tag)]);
+    shop.says_within(120, r#""reason":"Active""#);
+    shop
+}
+
+#[test]
+fn v46_a_crash_in_the_source_closes_the_status_until_it_ends() {
+    for tool in [ArgoCd, Values] {
+        let mut shop = with_web_in_dev(tool, "v2");
+        shop.promote_to_prod("v2");
+        shop.workloads.lack_database = true;
+        shop.wait(60);
+        shop.expect_prod(Some(false), "it fails in dev");
+        assert!(shop.world.host.state().last_reason.contains("it fails in dev"));
+        shop.workloads.lack_database = false;
+        shop.wait(120);
+        shop.expect_prod(Some(true), "waits for its merge");
+    }
+}
+
+#[test]
+fn v45_a_revert_in_the_source_closes_the_pull_request() {
+    let mut shop = with_web_in_dev(ArgoCd, "v2");
+    shop.promote_to_prod("v2");
+    shop.commit(&shop.first);
+    shop.wait(40);
+    shop.expect_prod(None, "dev has gone back from web v2");
+}

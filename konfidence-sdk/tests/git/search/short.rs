@@ -1,0 +1,114 @@
+//! The part of the search that every run of the tests has, and stories that also check what people are told.
+
+use super::events::Event::{self, *};
+use super::events::{APPROVAL, STARTS, Start};
+use super::world::World;
+use super::{explore, ready};
+
+#[test]
+fn every_single_event_is_safe() {
+    assert!(explore::every_sequence(&STARTS.each_ref(), 1).faults.is_empty());
+}
+
+#[test]
+fn a_few_random_sequences_are_safe() {
+    assert!(explore::random_sequences(0..STARTS.len()).faults.is_empty());
+}
+
+impl World {
+    /// Returns the row of the app in `konfidence status`.
+    pub(super) fn row(&self) -> String {
+        let table = ready(self.project().versions()).unwrap().unwrap();
+        table.rows[0].cells.iter().flatten().map(ToString::to_string).collect::<Vec<_>>().join(" | ")
+    }
+
+    /// Returns that row, the notes below it, and the warnings for an approver.
+    fn told(&self) -> String {
+        let table = ready(self.project().versions()).unwrap().unwrap();
+        let notes = table.notes.iter().map(|note| note.text.clone());
+        let warnings = table.decisions.iter().flat_map(|review| review.warnings.clone());
+        [self.row()].into_iter().chain(notes).chain(warnings).collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// Plays a story under the judge, and requires that prod then has `in_prod` and that people are told `text`.
+#[track_caller]
+fn story(start: &str, events: &[Event], in_prod: &str, text: &str) -> World {
+    let world = World::restore(Start::named(start).world());
+    for process in events.chunk_by(|_, next| *next != Restart) {
+        world.run(|running| {
+            for event in process {
+                assert_eq!(running.apply(*event), Ok(true), "{event:?}: {}", world.told());
+                running.settle().unwrap();
+            }
+        });
+    }
+    let (present, told) = (world.facts().present("prod").version.clone(), world.told());
+    assert!(present == in_prod && told.contains(text), "{start}, {events:?}: prod has {present}\n{told}");
+    world
+}
+
+#[test]
+fn v46_a_crash_in_the_source_holds_a_version_until_it_ends_or_a_person_consents() {
+    story("prod waits for a freeze", &[CrashStaging, Open], "1.0.0", "it fails in staging");
+    story("prod waits for CI", &[CrashStaging, Open, Recover], "1.1.0", "");
+    story("prod waits for a merge", &[CrashStaging, Consent, Merge], "1.1.0", "");
+}
+
+#[test]
+fn v45_a_revert_counts_although_the_controllers_did_not_see_it() {
+    let events = [Pause, RevertDevToOldVersion, Open, Restart];
+    story("prod waits for a freeze", &events, "1.0.0", "dev has gone back from cart 1.1.0");
+    story(
+        "prod waits for a merge",
+        &[Pause, RevertDev, RevertDev, Restart],
+        "1.0.0",
+        "gone back from cart 1.1.0 before",
+    );
+    story("prod waits for a merge", &[RevertDev, RevertDev, Approve, Merge], "1.1.0", "");
+}
+
+#[test]
+fn v31_a_failed_hook_stays_failed_after_a_restart() {
+    story("nothing waits", &[ReleaseFailingHook, Restart], "1.0.0", "1.1.0 failed | 1.0.0 | 1.0.0");
+}
+
+#[test]
+fn v48_a_waiting_version_is_offered_again_under_new_rules() {
+    let world = World::restore(Start::named("prod waits for a merge").world());
+    let mut settings = world.facts().settings.clone();
+    settings.prod = APPROVAL.into();
+    let plan = world.run(|running| running.set_up(settings)).unwrap();
+    assert!(matches!(&plan[..], [line] if line.contains("1.1.0") && line.contains("offered again")), "{plan:?}");
+
+    story("prod waits for a merge", &[RequireApproval], "1.0.0", "1.1.0 waits for approval");
+    story("prod waits for a freeze", &[AddStage, Open, Approve], "1.1.0", "1.1.0 | 1.1.0 | 1.1.0 | 1.1.0");
+    story("prod waits for an approval", &[PruneStaging, Approve], "1.1.0", "");
+}
+
+#[test]
+fn v49_a_version_without_a_pod_waits_for_one_or_for_an_approval() {
+    story("nothing waits", &[ScaleDevToZero, Release], "1.0.0", "no pod has run cart 1.1.0");
+    story("nothing waits", &[ScaleDevToZero, Release, Recover], "1.1.0", "");
+    story("nothing waits", &[ScaleDevToZero, Release, Approve], "1.1.0", "");
+}
+
+#[test]
+fn v7_the_revert_of_a_push_without_an_answer_stays() {
+    story("prod waits for a freeze", &[LoseAnswer, Open, RevertProd], "1.0.0", "");
+}
+
+#[test]
+fn v35_a_rollback_goes_to_a_version_that_was_overtaken_before_it_ran() {
+    let events = [Release, Recover, Merge, RollBack];
+    let world = story("prod waits for its sync", &events, "1.2.0", "1.1.0 waits for merge");
+    assert!(!world.told().contains("failed"), "{}", world.told());
+}
+
+#[test]
+fn v41_the_failure_of_a_later_version_is_not_blamed_on_a_candidate() {
+    let world = story("prod waits for an approval", &[ReleaseFailingHook], "1.0.0", "1.2.0 failed");
+    let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+    let runs: Vec<_> = review.runs.iter().map(ToString::to_string).collect();
+    assert!(runs.len() == 2 && !runs.concat().contains("fail") && review.warnings.is_empty(), "{review:#?}");
+}
