@@ -39,7 +39,7 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
     )
     .fails(3, &["shop-dev-stage writes `dev.yaml cart.image"]);
     bash("sed -i 's/^  prod:/&\\n    from: qa/' konfidence.yaml; konfidence doctor")
-        .fails(1, &["stages.prod.from: qa", "(line 14)"]);
+        .fails(1, &["stages.prod.from: qa", "(line 15)"]);
     bash("rm konfidence.yaml").ok();
     assert_eq!(push(r#"$'a"\nb'"#).code, Some(2));
     push("other.example/cart:1").fails(2, &["is no tag of"]);

@@ -167,6 +167,24 @@ spec:
                     maxItems: 128
                     minItems: 1
                     type: array
+                  flow:
+                    description: |-
+                      The rules of the flow that leads to the stage. They are checked again before each commit and merge, so a change of them
+                      also holds a vector whose promotion has started.
+                    properties:
+                      requireApproval:
+                        description: Whether a person has to have approved it.
+                        type: boolean
+                      requireRunningPod:
+                        description: >-
+                          Whether a pod has to have run each new version in an earlier stage, unless a
+                          person approves it.
+                        type: boolean
+                      source:
+                        description: "The Landscape that it has to come from. Absent: this is a first stage."
+                        maxLength: 63
+                        type: string
+                    type: object
                   message:
                     description: >-
                       The first line of a commit's message, in which `{action}`, `{stage}` and

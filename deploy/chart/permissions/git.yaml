@@ -81,6 +81,7 @@ rules:
   - vectorpromotions
   verbs:
   - get
+  - list
 - apiGroups:
   - konfidence.cloud
   resources:

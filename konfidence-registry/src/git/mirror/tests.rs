@@ -35,8 +35,8 @@ impl Origin {
     fn keep_busy(&self, commits: usize) {
         let commit = r"commit refs/heads/main\ncommitter a <a@b> 0 +0000\ndata 0\n";
         self.shell(&format!(
-            r#"for n in $(seq {commits}); do printf '{commit}'; [ $n != 1 ] || echo 'from main^0'
-               printf 'M 644 inline other\ndata <<E\n%s\nE\n' $n; done | git fast-import --quiet; git reset -q --hard"#
+            r"for n in $(seq {commits}); do printf '{commit}'; [ $n != 1 ] || echo 'from main^0'
+               printf 'M 644 inline other\ndata <<E\n%s\nE\n' $n; done | git fast-import --quiet; git reset -q --hard"
         ));
     }
 

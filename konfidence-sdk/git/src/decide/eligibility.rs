@@ -20,8 +20,7 @@ use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::fields::{self, Values};
 use crate::load::{StageVector, View};
-use crate::observe::Sight;
-use crate::record::{Health, Pending, Phase, Record, Release};
+use crate::record::{Pending, Phase, Record, Release};
 use crate::versions::vector_of;
 
 /// Number of a component's newest versions for which a Stage repeats what the earlier stages say. The next stage offers five.
@@ -153,14 +152,9 @@ fn source_health(
     release.changed = changes.into_iter().map(|change| change.component).collect();
     fields::complete(&source.target.fields, &mut release.values, versions);
     let check = ReleaseCheck::new(&source.target, &release, &view.record.charts, None, now);
-    // Where no pods are read, only the applier can tell, and only about the vector that git has there.
+    // Where no pods are read or found, only the applier can tell, and only about the vector that git has there.
     let is_in_source = ledgers[0].entries.first().is_some_and(|entry| entry.vector == vector);
-    let degraded = source.observed.iter().find(|object| {
-        is_in_source
-            && object.sight != Sight::Pods
-            && object.neighbours.is_none()
-            && object.before().health == Health::Degraded
-    });
+    let degraded = source.observed.iter().find(|object| is_in_source && object.is_degraded_without_pods());
     let seen =
         check.failing_pods(&source.observed).or(degraded.map(|object| format!("{} is not healthy", object.name)));
     health.failing = health.failing.or(seen.map(|cause| (foreign(&cause), None)));
@@ -189,9 +183,12 @@ fn holding(objections: &[Objection]) -> &[Objection] {
 pub(super) fn hold(view: &View, candidate: &Candidate, objections: &[Objection]) -> Option<Hold> {
     let first = holding(objections).first().filter(|first| first.effect != Effect::Withdrawn)?;
     let renews = Some(promoted_by(&*view.stage).into());
+    let mut offer = Offer { renews, ..Offer::new(&candidate.present_vector, holding(objections)) };
+    // After a rejection and a retry, this is a new question.
+    offer.shown.get_or_insert_default().extend(view.record.rejected_offer.clone());
     Some(Hold {
         vector: view.wanted.vector.clone(),
-        offer: Offer { renews, ..Offer::new(&candidate.present_vector, holding(objections)) },
+        offer,
         new_source: candidate.settings.source.clone().filter(|_| first.effect == Effect::Outdated),
     })
 }
@@ -209,7 +206,12 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
             (WaitingForPolicy, message.into())
         }
         Effect::WaitsForCluster => (ClusterUnreachable, first.text.clone()),
-        Effect::Held => (Held, format!("it is held, because {reasons}; it goes on when that ends, or after {approve}")),
+        Effect::Held => (
+            Held,
+            format!(
+                "it is held, because {reasons}; it goes on when that ends, or after an approval; review it with {approve}"
+            ),
+        ),
         Effect::NeedsApproval => (Held, format!("it needs an approval, because {reasons}; review it with {approve}")),
         Effect::Outdated => (Held, format!("{}, so it is offered again once it has run there", first.text)),
         Effect::Withdrawn => (Held, first.text.clone()),

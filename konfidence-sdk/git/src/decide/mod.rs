@@ -115,8 +115,12 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
 
     if let Some(Obstacle::Abort(reason)) = obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_))) {
         plan.steps.extend(abort(view, reason));
-        // A retry may come before the next pass, and must not find the same pull request.
-        plan.steps.extend(writing::without_proposal(view).map(|record| store(view, &record)));
+        // A retry may come before the next pass, and must find neither the same pull request nor the same rejection.
+        let mut record = writing::without_proposal(view).unwrap_or_else(|| view.record.clone());
+        if let Some(rejected) = &view.source.rejected {
+            record.rejected_offer.clone_from(&rejected.metadata.name);
+        }
+        plan.steps.extend((record != view.record).then(|| store(view, &record)));
     } else if record != view.record {
         plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
         plan.steps.extend(jobs::nudges(view, &record));

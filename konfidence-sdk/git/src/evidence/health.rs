@@ -6,7 +6,7 @@ use super::ReleaseCheck;
 use crate::observe::workloads::{Progress, Workload, WorkloadKind};
 use crate::observe::{Observed, Sight, in_cluster};
 
-/// Returns the workloads that keep pods running. Jobs and CronJobs run only now and then.
+/// Returns the workloads that keep pods running. A Job or a CronJob runs only now and then.
 fn services(observed: &[Observed]) -> impl Iterator<Item = &Workload> {
     let own = observed.iter().filter(|object| object.shared_with.is_none()).flat_map(|object| &object.workloads);
     own.filter(|workload| {

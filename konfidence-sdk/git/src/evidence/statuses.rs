@@ -95,7 +95,7 @@ fn application(
     })
 }
 
-/// Returns the rows of each of a component's fields, because those may be in different HelmReleases.
+/// Returns the rows of each of a component's fields, because each may be in another HelmRelease.
 fn helm_releases(check: &ReleaseCheck<'_>, component: &Component<'_>, releases: &[(&Observed, &Body)]) -> Vec<Row> {
     let fields = component.fields.iter().filter(|_| !releases.is_empty());
     fields.flat_map(|field| of_field(check, component, field, releases)).collect()

@@ -212,7 +212,7 @@ pub(crate) async fn load(
         grants.admit(&target)
     };
     let opened = access.clone().and_then(|access| grants.open(access));
-    let mut view = View {
+    let mut view = Box::new(View {
         wanted: StageVector {
             id: vector_id(key.name(), &stage.spec.vector, generation),
             vector: stage.spec.vector.clone(),
@@ -237,9 +237,9 @@ pub(crate) async fn load(
         stage,
         deployment_target,
         target,
-    };
+    });
     view.app = view.target.app.is_some().then(|| apps::App::new(domain, &view));
-    let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(Box::new(view))) };
+    let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(view)) };
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
     if view.target.app.is_some() {
         apps::complete(domain, &mut view, kubeconfigs, &is_granted);
@@ -249,8 +249,8 @@ pub(crate) async fn load(
         view.observed = observe(observer, &view.target, &view.siblings).await?;
         add_promotion(read, &mut view, &grants.parent).await?;
     }
-    view.source = source::load(domain, read, &view, &grants).await?;
-    Ok(Some(Box::new(view)))
+    view.source = Box::pin(source::load(domain, read, &view, &grants)).await?;
+    Ok(Some(view))
 }
 
 /// Adds the promotion of the wanted vector, and its source.

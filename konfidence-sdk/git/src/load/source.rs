@@ -93,7 +93,7 @@ pub(super) async fn load(
         // Without the Landscapes of its project, a Stage cannot look for its source.
         None if domain.cluster.get().is_none() => {}
         None => {
-            source.fault = named_by(&view.target).map(|name| format!("{name} is not set up; run `konfidence setup`"))
+            source.fault = named_by(&view.target).map(|name| format!("{name} is not set up; run `konfidence setup`"));
         }
     }
     Ok(source)
@@ -123,7 +123,7 @@ async fn observe_source(domain: &GitReleases, read: &Read<'_>, stage: &Sibling, 
     }
     let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
     match super::observe(observer, target, &[]).await {
-        Ok(observed) => source.observed = observed,
+        Ok(objects) => source.observed = objects,
         Err(error) => source.loss = Some(error.to_string()),
     }
 }
@@ -134,9 +134,9 @@ async fn rejected_offer(read: &Read<'_>, view: &View) -> Result<Option<Arc<Stric
     let query = Query::within(promotion.namespace().unwrap_or_default())
         .by(PROMOTIONS_BY_CONFIG, &promotion.spec.vector_promotion_config_name);
     let renewed = Some(promoted_by(&*view.stage));
-    let mut all = read.live().list(&query).await?.items.into_iter();
-    Ok(all.find(|other| {
+    let rejected = read.live().list(&query).await?.items.into_iter().filter(|other| {
         Phase::of_promotion(other) == Phase::Rejected
             && other.value(&OFFER).is_some_and(|offer| offer.renews.as_deref() == renewed)
-    }))
+    });
+    Ok(rejected.max_by_key(|other| other.spec.sequence).filter(|last| last.metadata.name != view.record.rejected_offer))
 }

@@ -158,6 +158,13 @@ impl Observed {
         }
     }
 
+    /// Returns whether it is degraded, where it applies only this app and no pod that is read could show the cause.
+    pub(crate) fn is_degraded_without_pods(&self) -> bool {
+        let has_rollout = self.body.as_ref().is_some_and(|body| argocd::has_resource(body, "Rollout"));
+        let pods_decide = self.sight == Sight::Pods && !self.workloads.is_empty() && !has_rollout;
+        !pods_decide && self.neighbours.is_none() && self.before().health == crate::record::Health::Degraded
+    }
+
     /// Returns the namespace to which it deploys, if that is in this cluster.
     pub(crate) fn pod_namespace(&self) -> Option<&str> {
         let body = self.body.as_ref()?;
@@ -208,4 +215,21 @@ pub(crate) fn condition<'a>(body: &'a Body, type_: &str) -> &'a Value {
 pub(crate) fn cause(parent: &Value) -> String {
     let message = text(&parent["message"]).split_whitespace().collect::<Vec<_>>().join(" ");
     if message.is_empty() { message } else { format!(": {}", foreign(&message)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn v46_the_appliers_health_counts_where_no_pod_is_found() {
+        for (health, sight, expected) in
+            [("Degraded", Sight::Pods, true), ("Degraded", Sight::Elsewhere, true), ("Progressing", Sight::Pods, false)]
+        {
+            let body = serde_json::json!({"metadata": {}, "spec": {}, "status": {"health": {"status": health}}});
+            let name = Name::parse("Application/argocd/web").unwrap();
+            let object = Observed { sight, ..Observed::new(name, serde_json::from_value(body).ok()) };
+            assert_eq!(object.is_degraded_without_pods(), expected, "{object:?}");
+        }
+    }
 }

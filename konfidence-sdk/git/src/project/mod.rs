@@ -37,6 +37,8 @@ use crate::{Files, Git, GitStore, Remote, access, fields, load};
 pub mod internal {
     pub use super::appliers::Appliers;
     pub use super::apps::*;
+    /// Its name in earlier releases.
+    pub use crate::review::LandscapeStage as Placed;
     pub use crate::review::{LandscapeStage, Review, Run, review, warnings_of_versions};
     pub use konfidence_sdk_core::internal::provenance;
 }

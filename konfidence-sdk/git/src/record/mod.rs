@@ -52,6 +52,9 @@ pub(crate) struct Record {
     /// The versions that git has had. `None`: the Stage's annotation has all that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) history: Option<VersionHistory>,
+    /// The rejected promotion that has last aborted a held vector. It does not abort the retry as well.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rejected_offer: Option<String>,
 }
 
 impl Record {
@@ -77,6 +80,7 @@ impl Record {
 /// One change of a stage's fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent, and stored under these names")]
 pub(crate) struct Release {
     /// The name of its VectorDeployment.
     pub(crate) id: String,

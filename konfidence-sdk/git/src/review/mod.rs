@@ -93,7 +93,7 @@ pub fn review(
     now: Timestamp,
 ) -> Review {
     let vector = &promotion.spec.vector;
-    let ledgers: Vec<_> = [target].iter().chain(others).map(|placed| &placed.ledger).collect();
+    let ledgers: Vec<_> = [target].iter().chain(others).map(|landscape_stage| &landscape_stage.ledger).collect();
     let next = ledgers.iter().find_map(|ledger| ledger.versions(vector)).or(read);
     let mut changes = target.ledger.present().zip(next).map(|(present, next)| committed_changes(&present, &next));
     for change in changes.iter_mut().flatten() {
@@ -103,6 +103,9 @@ pub fn review(
     let mut runs: Vec<_> = others.iter().filter_map(|other| runs::of(vector, other, target, now)).collect();
     runs.sort_by_key(|run| run.since.unwrap_or(Timestamp::MAX));
     let mut warnings = of_versions(promotion, known, target, others);
+    // The other warnings of a run may name its duration, which would change the code every minute.
+    let failures = runs.iter().filter(|run| run.has_failed).map(|run| &run.stage);
+    let shown: String = warnings.iter().chain(failures).flat_map(|text| [" ", text]).collect();
     warnings.extend(runs.iter().flat_map(of_run));
 
     let mut not_examined = vec!["the impact on the cluster, because no manifest was rendered".to_owned()];
@@ -125,7 +128,7 @@ pub fn review(
             .unwrap_or(&promotion.spec.target.name)
             .into(),
         stage: target.landscape.clone(),
-        version: exact_version(vector, known, target, warnings.is_empty()),
+        version: exact_version(vector, known, target, &shown, warnings.is_empty()),
         title: prefix.unwrap_or_default() + title(known).as_deref().unwrap_or(unnamed),
         changes,
         warnings,
@@ -135,7 +138,9 @@ pub fn review(
 }
 
 /// A bare tag would also approve a rebuilt image, a second change, or the loss of a hotfix that came after the approver's look (V43).
-fn exact_version(vector: &str, changes: &[Change], target: &LandscapeStage, is_harmless: bool) -> String {
+///
+/// The code also stands for what was `shown` against the vector, so it no longer fits after a revert or a failure.
+fn exact_version(vector: &str, changes: &[Change], target: &LandscapeStage, shown: &str, is_harmless: bool) -> String {
     let whole = changes.first().and_then(|first| first.to.as_deref()).unwrap_or("next");
     // It is printed in a command, so it has no character that a shell would read.
     let typed: String = abbreviated(tag(whole))
@@ -148,7 +153,7 @@ fn exact_version(vector: &str, changes: &[Change], target: &LandscapeStage, is_h
         return typed;
     }
     let replaced = target.ledger.entries.first().map_or("", |entry| &entry.vector);
-    format!("{typed}@{}", fnv(&format!("{replaced} {vector}"), 6))
+    format!("{typed}@{}", fnv(&format!("{replaced} {vector}{shown}"), 6))
 }
 
 /// Returns the warnings that follow from versions alone.
@@ -195,7 +200,7 @@ fn objections(promotion: &VectorPromotion, target: &LandscapeStage, others: &[&L
 
 /// Returns what the tags of `vector` say against it in `target`: a downgrade, an app's lost hotfix, or a version that a database does not survive.
 pub fn warnings_of_versions(vector: &str, target: &LandscapeStage, source: Option<&LandscapeStage>) -> Vec<String> {
-    let next = [target].into_iter().chain(source).find_map(|placed| placed.ledger.versions(vector));
+    let next = [target].into_iter().chain(source).find_map(|landscape_stage| landscape_stage.ledger.versions(vector));
     let changes = committed_changes(&target.ledger.present().unwrap_or_default(), &next.unwrap_or_default());
     // With `components`, the guard of V25 names a hotfix.
     let hotfixes =

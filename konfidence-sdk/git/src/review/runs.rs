@@ -37,10 +37,15 @@ pub struct Run {
     pub config: Vec<String>,
 }
 
-pub(super) fn of(vector: &str, placed: &LandscapeStage, target: &LandscapeStage, now: Timestamp) -> Option<Run> {
-    let entries = &placed.ledger.entries;
+pub(super) fn of(
+    vector: &str,
+    landscape_stage: &LandscapeStage,
+    target: &LandscapeStage,
+    now: Timestamp,
+) -> Option<Run> {
+    let entries = &landscape_stage.ledger.entries;
     let position = entries.iter().position(|entry| entry.vector == vector);
-    if position.is_none() && vector_history(&placed.stage).iter().all(|active| active != vector) {
+    if position.is_none() && vector_history(&landscape_stage.stage).iter().all(|active| active != vector) {
         return None;
     }
     let earlier = &entries[position.unwrap_or(entries.len())..];
@@ -49,9 +54,9 @@ pub(super) fn of(vector: &str, placed: &LandscapeStage, target: &LandscapeStage,
     let end = earlier.iter().skip(1).position(has_reached_target).map(|older| older + 1);
     let new = &earlier[..end.unwrap_or(earlier.len())];
     let arrivals = || new.iter().filter_map(|entry| entry.arrival.as_ref());
-    let passed = placed.stage.value(&PASSED).unwrap_or_default().into_iter().filter(|(own, _)| own == vector);
+    let passed = landscape_stage.stage.value(&PASSED).unwrap_or_default().into_iter().filter(|(own, _)| own == vector);
     let mut run = Run {
-        stage: placed.landscape.clone(),
+        stage: landscape_stage.landscape.clone(),
         outcome: String::new(),
         has_run: false,
         has_failed: false,
@@ -61,19 +66,21 @@ pub(super) fn of(vector: &str, placed: &LandscapeStage, target: &LandscapeStage,
         has_all_commits: end == Some(arrivals().count()),
         config: Vec::from_iter(arrivals().flat_map(|arrival| arrival.config.clone()).collect::<BTreeSet<_>>()),
     };
-    note_outcome(&mut run, vector, placed, now);
+    note_outcome(&mut run, vector, landscape_stage, now);
     Some(run)
 }
 
-fn note_outcome(run: &mut Run, vector: &str, placed: &LandscapeStage, now: Timestamp) {
-    let stage = &*placed.stage;
-    let entry = placed.ledger.entry(vector);
+fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, now: Timestamp) {
+    let stage = &*landscape_stage.stage;
+    let entry = landscape_stage.ledger.entry(vector);
     let is_wanted = stage.spec.vector == vector;
-    let is_in_git = placed.ledger.entries.first().is_some_and(|first| first.vector == vector);
+    let is_in_git = landscape_stage.ledger.entries.first().is_some_and(|first| first.vector == vector);
     let reported = |type_| condition(&stage.status.as_ref()?.conditions, type_).filter(|_| is_wanted && is_in_git);
+    let was_active = vector_history(stage).iter().any(|active| active == vector);
+    // A Stage also stalls when its files cannot be read, which says nothing against a version that has run.
     let has_failed = entry.is_some_and(|entry| entry.failing.is_some())
         || Abort::of(stage, vector).is_some()
-        || reported(STALLED).is_some()
+        || (reported(STALLED).is_some() && !was_active)
         || (is_wanted && Recall::of(stage).is_some());
     if has_failed || has_withdrawn(stage, vector) {
         run.has_failed = true;
@@ -81,7 +88,6 @@ fn note_outcome(run: &mut Run, vector: &str, placed: &LandscapeStage, now: Times
         return;
     }
     let serving = Serving::of(stage).ok().filter(|serving| serving.vector == vector && is_in_git);
-    let was_active = vector_history(stage).iter().any(|active| active == vector);
     (run.has_run, run.since, run.outcome) = match (serving, entry.and_then(|entry| entry.active)) {
         (Some(serving), _) => (true, Some(serving.since), format!("has run for {}", span(serving.since, now))),
         (_, Some((from, until))) => (true, Some(from), format!("ran for {} before it was replaced", span(from, until))),

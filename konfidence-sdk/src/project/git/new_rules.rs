@@ -58,9 +58,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             }
             let newest = self.candidates(stage, landscape).await?.into_iter().next();
             let waiting = self.uncommitted(stage, landscape).await?.into_iter().chain(newest);
-            sentences.extend(waiting.map(|review| {
-                format!("{} waits for {landscape}, and is offered again under the new rules", review.title)
-            }));
+            let is_first = target.app.is_some() && rules(target, None).0.source.is_none();
+            let fate =
+                if is_first { "which will follow no other stage" } else { "and is offered again under the new rules" };
+            sentences.extend(waiting.map(|review| format!("{} waits for {landscape}, {fate}", review.title)));
         }
         sentences.dedup();
         Ok(sentences)

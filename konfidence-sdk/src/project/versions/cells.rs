@@ -125,8 +125,8 @@ pub(super) fn edit(stage: &Stage) -> Option<&Condition> {
 }
 
 /// Returns the cells of a Stage by component, without the candidates that wait.
-pub(super) fn of(placed: &LandscapeStage) -> BTreeMap<String, Cell> {
-    let LandscapeStage { stage, ledger, .. } = placed;
+pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
+    let LandscapeStage { stage, ledger, .. } = landscape_stage;
     let cell =
         |version: &str, state| Cell { stage_name: stage.name_any(), version: version.into(), state, next: Vec::new() };
     let Some((present, entry)) = ledger.present().zip(ledger.entries.first()) else {
@@ -135,7 +135,7 @@ pub(super) fn of(placed: &LandscapeStage) -> BTreeMap<String, Cell> {
         return asked.iter().map(|(name, version)| (name.into(), cell(version, State::Unknown))).collect();
     };
     let active = stage.status.as_ref().and_then(|status| ledger.versions(&status.active.as_ref()?.vector));
-    let state = state_in_git(placed, &entry.vector, entry.failing.is_some());
+    let state = state_in_git(landscape_stage, &entry.vector, entry.failing.is_some());
     let arriving = active.map(|active| committed_changes(&active, &present)).unwrap_or_default();
     let wanted = ledger.versions(&stage.spec.vector).filter(|_| !is_active(stage) && stage.spec.vector != entry.vector);
     let wanted = wanted.map(|wanted| committed_changes(&present, &wanted)).unwrap_or_default();
@@ -161,15 +161,15 @@ pub(super) fn of(placed: &LandscapeStage) -> BTreeMap<String, Cell> {
             cell.state = State::Hotfix;
         }
         let next = wanted.iter().find(|change| change.component == name).and_then(|change| change.to.clone());
-        cell.next.extend(next.map(|version| uncommitted(placed, version)));
+        cell.next.extend(next.map(|version| uncommitted(landscape_stage, version)));
         (name.to_owned(), cell)
     });
     cells.collect()
 }
 
 /// Returns the state of the `vector` that git has.
-fn state_in_git(placed: &LandscapeStage, vector: &str, is_failing: bool) -> State {
-    let stage = &*placed.stage;
+fn state_in_git(landscape_stage: &LandscapeStage, vector: &str, is_failing: bool) -> State {
+    let stage = &*landscape_stage.stage;
     let Some(ready) = reported(stage, READY).filter(|ready| ready.status != "Unknown") else { return State::Unknown };
     let is_wanted = stage.spec.vector == vector;
     let has_run =
@@ -189,11 +189,11 @@ fn state_in_git(placed: &LandscapeStage, vector: &str, is_failing: bool) -> Stat
 }
 
 /// Returns a `version` that the Stage asks for, and that git does not have.
-fn uncommitted(placed: &LandscapeStage, version: String) -> Next {
-    let stage = &*placed.stage;
+fn uncommitted(landscape_stage: &LandscapeStage, version: String) -> Next {
+    let stage = &*landscape_stage.stage;
     let request = reported(stage, COMMIT).filter(|commit| commit.reason == WaitingForMerge.as_str());
     let progress = match Abort::of(stage, &stage.spec.vector) {
-        Some(abort) if abort.by.is_empty() && placed.ledger.entry(&abort.vector).is_some() => State::Failed,
+        Some(abort) if abort.by.is_empty() && landscape_stage.ledger.entry(&abort.vector).is_some() => State::Failed,
         Some(_) => State::Aborted,
         None if Hold::of(stage).is_some() => State::Held,
         None if request.is_some() => State::WaitsForMerge,

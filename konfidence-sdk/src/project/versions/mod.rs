@@ -38,6 +38,8 @@ pub mod internal {
     pub use super::listing::Listing;
     pub use super::notes::summary;
     pub use super::table::table;
+    /// Its name in earlier releases.
+    pub use crate::git::project::internal::LandscapeStage as Placed;
     pub use crate::git::project::internal::{LandscapeStage, review};
 
     /// Returns whether a Stage shows that it is released through git.
@@ -93,8 +95,10 @@ impl Entry<'_> {
         let stages = self.policies().stages(self.project).await?;
         let stages: Vec<_> =
             stages.into_iter().map(|(name, stage)| LandscapeStage::new(&name.landscape, stage)).collect();
-        let has_apps = stages.iter().any(|placed| placed.app().is_some());
-        if stages.is_empty() || !(has_apps || stages.iter().all(|placed| internal::is_through_git(&placed.stage))) {
+        let has_apps = stages.iter().any(|landscape_stage| landscape_stage.app().is_some());
+        if stages.is_empty()
+            || !(has_apps || stages.iter().all(|landscape_stage| internal::is_through_git(&landscape_stage.stage)))
+        {
             return Ok(None);
         }
         let overview = self.promotions().overview(self.project).await?;
@@ -118,7 +122,8 @@ impl Entry<'_> {
             let found = self.stage_of(app, name, namespace).await;
             stages.extend(if name == landscape { found? } else { unless_forbidden(found)? });
         }
-        let (target, others): (Vec<_>, Vec<_>) = stages.iter().partition(|placed| placed.landscape == landscape);
+        let (target, others): (Vec<_>, Vec<_>) =
+            stages.iter().partition(|landscape_stage| landscape_stage.landscape == landscape);
         let Some(target) = target.first() else { return Ok(Vec::new()) };
         let name = target.stage.name_any();
         let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));

@@ -38,31 +38,37 @@ impl Note {
         }
     }
 
-    pub(super) fn new(project: &str, placed: &LandscapeStage, apps: &[String], state: State, text: &str) -> Self {
-        let text = with_project(&in_words(text, &|vector| placed.ledger.name(vector)), project);
-        Self { apps: apps.into(), stage: placed.landscape.clone(), state, text }
+    pub(super) fn new(
+        project: &str,
+        landscape_stage: &LandscapeStage,
+        apps: &[String],
+        state: State,
+        text: &str,
+    ) -> Self {
+        let text = with_project(&in_words(text, &|vector| landscape_stage.ledger.name(vector)), project);
+        Self { apps: apps.into(), stage: landscape_stage.landscape.clone(), state, text }
     }
 }
 
 /// Returns all that a Stage says about itself, as one note.
-pub fn summary(project: &str, placed: &LandscapeStage) -> Note {
-    let (state, apps) = affected(placed);
-    let mut texts = of_conditions(placed, state);
-    texts.extend(crate::policy::failed_watch(&placed.stage, &placed.stage.spec.vector));
-    Note::new(project, placed, &apps, state, &texts.join("; "))
+pub fn summary(project: &str, landscape_stage: &LandscapeStage) -> Note {
+    let (state, apps) = affected(landscape_stage);
+    let mut texts = of_conditions(landscape_stage, state);
+    texts.extend(crate::policy::failed_watch(&landscape_stage.stage, &landscape_stage.stage.spec.vector));
+    Note::new(project, landscape_stage, &apps, state, &texts.join("; "))
 }
 
 /// Returns the worst state in a Stage, and its app or else the components that have this state.
-pub(super) fn affected(placed: &LandscapeStage) -> (State, Vec<String>) {
-    let mut cells = cells::of(placed);
+pub(super) fn affected(landscape_stage: &LandscapeStage) -> (State, Vec<String>) {
+    let mut cells = cells::of(landscape_stage);
     let worst = cells.values().map(cells::Cell::urgency).max().unwrap_or(State::Running);
     cells.retain(|_, cell| cell.urgency() == worst && worst != State::Running);
-    (worst, placed.app().map_or_else(|| cells.into_keys().collect(), |app| vec![app.into()]))
+    (worst, landscape_stage.app().map_or_else(|| cells.into_keys().collect(), |app| vec![app.into()]))
 }
 
 /// Returns what the conditions of a Stage whose cells have the state `worst` say. Several of them repeat one cause.
-pub(super) fn of_conditions(placed: &LandscapeStage, worst: State) -> Vec<String> {
-    let stage = &*placed.stage;
+pub(super) fn of_conditions(landscape_stage: &LandscapeStage, worst: State) -> Vec<String> {
+    let stage = &*landscape_stage.stage;
     if let Some(edit) = cells::edit(stage) {
         return vec![format!("{}; until then, the pods are not examined", edit.message)];
     }
@@ -70,7 +76,7 @@ pub(super) fn of_conditions(placed: &LandscapeStage, worst: State) -> Vec<String
     let cause = reported(stage, CHANGED_BY_HAND).or(reported(stage, UNREADY)).or(unmet(READY));
     let is_aborted = Abort::of(stage, &stage.spec.vector).is_some();
     // A Stage also fails when its files cannot be read, which is not the fault of its version's commit.
-    let commit = placed
+    let commit = landscape_stage
         .ledger
         .entry(&stage.spec.vector)
         .filter(|entry| is_aborted || entry.failing.is_some())

@@ -85,8 +85,8 @@ pub fn table(
         table: VersionTable { stages: in_order(overview, stages), ..VersionTable::default() },
     };
     let mut apps = BTreeMap::<_, Vec<_>>::new();
-    for placed in stages {
-        apps.entry(placed.app()).or_default().push(placed);
+    for landscape_stage in stages {
+        apps.entry(landscape_stage.app()).or_default().push(landscape_stage);
     }
     for (app, stages) in apps {
         builder.add_app(app, &stages);
@@ -103,7 +103,7 @@ pub fn table(
 
 /// Orders the Landscapes by the longest way that leads to each, because an app may lack some.
 fn in_order(overview: &Overview, stages: &[LandscapeStage]) -> Vec<String> {
-    let mut depths: BTreeMap<_, _> = stages.iter().map(|placed| (&placed.landscape, 0)).collect();
+    let mut depths: BTreeMap<_, _> = stages.iter().map(|landscape_stage| (&landscape_stage.landscape, 0)).collect();
     for _ in 0..depths.len() {
         for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
             let sources = stage.flows.iter().filter_map(|flow| depths.get(flow.source.landscape.as_ref()?));
@@ -120,10 +120,12 @@ impl Builder<'_> {
     fn add_app(&mut self, app: Option<&str>, stages: &[&LandscapeStage]) {
         let width = self.table.stages.len();
         let mut rows = BTreeMap::new();
-        for placed in stages {
-            let others: Vec<_> = stages.iter().copied().filter(|other| other.landscape != placed.landscape).collect();
-            let column = self.table.stages.iter().position(|name| *name == placed.landscape).unwrap_or_default();
-            for (component, cell) in self.add_stage(placed, &others) {
+        for landscape_stage in stages {
+            let others: Vec<_> =
+                stages.iter().copied().filter(|other| other.landscape != landscape_stage.landscape).collect();
+            let column =
+                self.table.stages.iter().position(|name| *name == landscape_stage.landscape).unwrap_or_default();
+            for (component, cell) in self.add_stage(landscape_stage, &others) {
                 rows.entry(component).or_insert_with(|| vec![None; width])[column] = Some(cell);
             }
         }
@@ -156,13 +158,13 @@ impl Builder<'_> {
     }
 
     /// Adds the notes and the decisions of a Stage, and returns its cells.
-    fn add_stage(&mut self, placed: &LandscapeStage, others: &[&LandscapeStage]) -> BTreeMap<String, Cell> {
-        let name = placed.stage.name_any();
-        let key = (&*placed.landscape, &*name);
+    fn add_stage(&mut self, landscape_stage: &LandscapeStage, others: &[&LandscapeStage]) -> BTreeMap<String, Cell> {
+        let name = landscape_stage.stage.name_any();
+        let key = (&*landscape_stage.landscape, &*name);
         let gates = self.gates.get(&key).copied();
-        let mut cells = cells::of(placed);
-        let (state, apps) = notes::affected(placed);
-        let mut texts = notes::of_conditions(placed, state);
+        let mut cells = cells::of(landscape_stage);
+        let (state, apps) = notes::affected(landscape_stage);
+        let mut texts = notes::of_conditions(landscape_stage, state);
         texts.extend(gates.into_iter().flat_map(notes::of_policies));
         for flow in self.flows.get(&key).copied().unwrap_or_default() {
             texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));
@@ -172,11 +174,13 @@ impl Builder<'_> {
                 flow.promotions.iter().filter_map(|shown| Some((shown, *self.promotions.get(&shown.name)?)));
             // A held vector is offered again after the newer ones were, and is still the older version.
             let newest = candidates
-                .filter(|(_, stored)| !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &placed.stage))
+                .filter(|(_, stored)| {
+                    !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &landscape_stage.stage)
+                })
                 .min_by_key(|(_, stored)| is_renewal(stored));
             let Some((shown, stored)) = newest else { continue };
 
-            let review = review(stored, placed, others, None, self.now);
+            let review = review(stored, landscape_stage, others, None, self.now);
             let own_gates = gates.map(|gates| gates.of_promotion(&shown.name)).unwrap_or_default();
             let state = decisions::state(shown, own_gates);
             add_candidate(&mut cells, &review, state);
@@ -186,10 +190,12 @@ impl Builder<'_> {
             let waits = waits.map(|wait| notes::with_remedy(&wait.text, wait.remedy.as_ref()));
             let closed = own_gates.iter().filter(|gate| !gate.passes()).map(|gate| notes::of_fact(&gate.fact()));
             let app = std::slice::from_ref(&review.app);
-            self.table.notes.extend(waits.chain(closed).map(|text| Note::new(self.project, placed, app, state, &text)));
+            self.table
+                .notes
+                .extend(waits.chain(closed).map(|text| Note::new(self.project, landscape_stage, app, state, &text)));
             self.table.decisions.extend((state == State::WaitsForApproval).then_some(review));
         }
-        self.table.notes.extend(texts.iter().map(|text| Note::new(self.project, placed, &apps, state, text)));
+        self.table.notes.extend(texts.iter().map(|text| Note::new(self.project, landscape_stage, &apps, state, text)));
         cells
     }
 }

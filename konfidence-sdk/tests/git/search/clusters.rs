@@ -56,7 +56,9 @@ impl Caches {
                 cache.lose("does not answer");
                 continue;
             }
-            ClusterCache::kinds().iter().for_each(|kind| cache.listed(&kind.kind, &BTreeSet::new()));
+            for kind in ClusterCache::kinds() {
+                cache.listed(&kind.kind, &BTreeSet::new());
+            }
             put_workload(cache, cluster, run.crashes_since.is_none());
             let phase = if run.fails_its_hook { "Failed" } else { "Succeeded" };
             cache.put("Application", application(cluster, fetched, phase, run.crashes_since.is_none()));

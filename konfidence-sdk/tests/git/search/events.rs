@@ -87,8 +87,15 @@ impl Event {
         let crashes_in_staging = facts.run("staging", &staging.version).crashes_since.is_some();
         let can_set_up = !facts.is_paused && !host.is_down;
         match self {
-            Release | ReleaseFailingHook | ReleaseCrashingInProd | Hotfix | Restart => true,
-            Approve | Consent | Merge | Reject => true,
+            Release
+            | ReleaseFailingHook
+            | ReleaseCrashingInProd
+            | Hotfix
+            | Restart
+            | Approve
+            | Consent
+            | Merge
+            | Reject => true,
             CrashStaging => has_stage("staging") && !crashes_in_staging,
             LoseStaging => has_stage("staging") && staging.lost_since.is_none(),
             ScaleDevToZero => !facts.clusters["dev"].is_scaled_to_zero,
@@ -151,7 +158,9 @@ impl Start {
         let world = World::empty();
         for stage in STAGES {
             world.facts().cluster(stage);
-            [OLD_VERSION, "1.0.0"].iter().for_each(|version| world.host.set_version(stage, version, Writer::Person));
+            for version in [OLD_VERSION, "1.0.0"] {
+                world.host.set_version(stage, version, Writer::Person);
+            }
         }
         world.host.state().awaits_ci = self.prod == AUTO_MERGE;
         world.run(|running| {
@@ -247,7 +256,9 @@ impl World {
 
     fn merge(&self) -> bool {
         let green = self.host.green_pull_requests();
-        green.iter().for_each(|(request, ..)| self.host.squash(request, Writer::Merge));
+        for (request, ..) in &green {
+            self.host.squash(request, Writer::Merge);
+        }
         !green.is_empty()
     }
 
@@ -323,7 +334,9 @@ impl Running<'_> {
             Freeze => frozen_stage.iter().for_each(|stage| world.set_freeze(stage, true)),
             Open => {
                 world.host.state().awaits_ci = false;
-                frozen_stage.iter().for_each(|stage| world.set_freeze(stage, false));
+                if let Some(stage) = &frozen_stage {
+                    world.set_freeze(stage, false);
+                }
             }
             LoseAnswer => world.host.state().loses_next_answer = true,
             Pause => world.facts().is_paused = true,

@@ -49,6 +49,7 @@ pub(super) struct Settings {
 /// What has become of one version in one stage's cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+#[expect(clippy::struct_field_names, reason = "here the word is a verb")]
 pub(super) struct Run {
     /// Since when its pods crash.
     pub(super) crashes_since: Option<Moment>,

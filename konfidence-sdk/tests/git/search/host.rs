@@ -98,12 +98,12 @@ impl Host {
 
     /// Returns each open pull request whose status is green, with its stage and its version.
     pub(super) fn green_pull_requests(&self) -> Vec<(PullRequest, String, String)> {
-        let state = self.state();
+        let known = self.state();
         let open = self.git.open_pull_requests().into_iter();
-        let green = open.filter(|request| state.statuses.get(&request.head) == Some(&true));
+        let green = open.filter(|request| known.statuses.get(&request.head) == Some(&true));
         green
             .map(|request| {
-                let (stage, version) = state.proposed[&request.head].clone();
+                let (stage, version) = known.proposed[&request.head].clone();
                 (request, stage, version)
             })
             .collect()

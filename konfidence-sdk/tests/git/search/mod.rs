@@ -9,6 +9,8 @@
 //! | `short`, `long` | what every run of the tests has, and what the part `searches` has |
 //! | `released` | a project that an earlier release has left behind |
 
+#![expect(clippy::redundant_closure_for_method_calls, reason = "a path to a method of `Running` has one lifetime only")]
+
 mod clusters;
 mod events;
 mod explore;

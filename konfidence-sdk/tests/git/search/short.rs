@@ -1,7 +1,10 @@
 //! The part of the search that every run of the tests has, and stories that also check what people are told.
 
+use konfidence_sdk::project::Request;
+
 use super::events::Event::{self, *};
 use super::events::{APPROVAL, STARTS, Start};
+use super::facts::Writer;
 use super::world::World;
 use super::{explore, ready};
 
@@ -66,6 +69,36 @@ fn v45_a_revert_counts_although_the_controllers_did_not_see_it() {
         "gone back from cart 1.1.0 before",
     );
     story("prod waits for a merge", &[RevertDev, RevertDev, Approve, Merge], "1.1.0", "");
+}
+
+#[test]
+fn v47_a_rejected_hold_can_be_retried() {
+    story("prod waits for a freeze", &[CrashStaging, Open, Reject, Recover], "1.0.0", "1.1.0 aborted");
+    let world = story("prod waits for a freeze", &[CrashStaging, Open, Reject], "1.0.0", "anna has rejected it");
+    ready(world.project().retry_stage("prod", "cart", &Request::by("anna"))).unwrap();
+    world.run(|running| {
+        running.settle().unwrap();
+        assert_eq!(running.apply(Consent), Ok(true), "{}", world.told());
+        running.settle().unwrap();
+    });
+    assert_eq!(world.facts().present("prod").version, "1.1.0");
+}
+
+#[test]
+fn v43_a_code_from_before_a_revert_approves_nothing() {
+    let world = story("prod waits for an approval", &[Hotfix], "1.0.1", "is lost");
+    let review = || ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+    let seen = review();
+    world.run(|running| running.apply(RevertDev).and_then(|_| running.settle())).unwrap();
+    assert!(review().vector == seen.vector && !review().is_named_by(&seen.version), "{:#?}", review());
+}
+
+#[test]
+fn v41_a_broken_file_is_no_failure_of_a_version() {
+    let world = story("prod waits for an approval", &[], "1.0.0", "waits for approval");
+    world.host.commit("dev/cart.yaml", "{", Writer::Person);
+    world.run(|running| running.settle()).unwrap();
+    assert!(!world.told().contains("has failed"), "{}", world.told());
 }
 
 #[test]

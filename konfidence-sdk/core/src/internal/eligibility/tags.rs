@@ -41,7 +41,7 @@ fn parse(tag: &str) -> Vec<Part<'_>> {
             match parts.last_mut() {
                 // A long number may be a hash without a letter, so it stays a part of its own.
                 Some(Part::Numbers(numbers)) if is_number && follows_dot && run.len() < SHORTEST_HASH => {
-                    numbers.push(run)
+                    numbers.push(run);
                 }
                 _ if is_number => parts.push(Part::Numbers(vec![run])),
                 _ if run.eq_ignore_ascii_case("v") && !rest.is_empty() => {}

@@ -15,8 +15,8 @@ struct Case {
     histories: Histories,
 }
 
-fn web(version: impl ToString) -> Versions {
-    Versions::from_iter([("web", version.to_string())])
+fn web(version: char) -> Versions {
+    Versions::from_iter([("web", version)])
 }
 
 /// Returns the history of a log in which each digit is a version.
@@ -34,8 +34,8 @@ impl Case {
     fn new(change: Change) -> Self {
         let candidate = Candidate {
             stage: "prod".into(),
-            versions: web(2),
-            present: web(1),
+            versions: web('2'),
+            present: web('1'),
             present_vector: "web=1".into(),
             settings: Settings { source: Some("staging".into()), ..Settings::default() },
             app: Some(AppFacts::default()),
@@ -79,7 +79,7 @@ const CAUSES: [(Change, Effect, &str, bool); 17] = [
     (
         |it| {
             (it.candidate.settings.requires_running_pod, it.candidate.source.without_pods) =
-                (true, ["web".into()].into())
+                (true, ["web".into()].into());
         },
         Held,
         "no pod has run web 2",
@@ -93,7 +93,7 @@ const CAUSES: [(Change, Effect, &str, bool); 17] = [
     (|it| it.log("dev", "34"), NeedsApproval, "the known history of dev does not show", true),
     (|it| it.log("staging", "02"), NeedsApproval, "staging did not have web 1 before 2", true),
     (|it| it.histories.own = history("121"), NeedsApproval, "has had web 2 before, and has left it", true),
-    (|it| it.candidate.app.get_or_insert_default().at_set_up = vec![web(2)], NeedsApproval, "at the set-up", true),
+    (|it| it.candidate.app.get_or_insert_default().at_set_up = vec![web('2')], NeedsApproval, "at the set-up", true),
     (|it| it.candidate.consent.source = Some("qa".into()), Outdated, "came from qa, and prod now follows", false),
     (|it| it.log("staging", "121"), Withdrawn, "staging has gone back from web 2", false),
 ];

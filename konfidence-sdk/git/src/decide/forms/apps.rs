@@ -130,7 +130,7 @@ impl Form for App {
     fn remark(&self, view: &View, release: &Release) -> Option<String> {
         let source = view.earlier_stages().next()?;
         is_withdrawn(source.stage.as_deref()?, &release.vector)
-            .then(|| format!("warning: {} has gone back from this vector", source.name))
+            .then(|| format!("warning: {} has gone back from {}", source.name, release.vector))
     }
 
     fn hotfixes(&self, _: &View, _: &Record, ledger: &mut Ledger) -> BTreeSet<String> {
@@ -143,7 +143,7 @@ impl Form for App {
 
     fn owner_of(&self, view: &View, fields: &[&GitField], file: &str) -> Option<String> {
         let app = view.stage.name_any();
-        let patterns = fields.iter().map(|field| field.file.replace(&app, glob::APP));
+        let patterns = fields.iter().map(|field| as_pattern(&field.file, &app));
         patterns.filter_map(|pattern| Some(glob::find(&pattern, file)?.app?.to_owned())).find(|other| *other != app)
     }
 
@@ -153,12 +153,24 @@ impl Form for App {
         let homes = view.target.fields.iter().filter_map(|field| {
             let parts: Vec<_> = field.file.split('/').collect();
             let place = parts.iter().position(|part| has_word(part, &app))?;
-            Some(format!("{}/**", parts[..=place].join("/").replace(&app, glob::APP)))
+            Some(format!("{}/**", as_pattern(&parts[..=place].join("/"), &app)))
         });
         let path = format!("{file}/");
         let owners: Vec<_> = homes.filter_map(|pattern| glob::find(&pattern, &path)?.app).collect();
         if owners.is_empty() { is_in_same_commit || has_word(file, &app) } else { owners.contains(&&*app) }
     }
+}
+
+/// Returns `path` with a placeholder for the name of `app`. The `app` in `apps/` is not that name.
+fn as_pattern(path: &str, app: &str) -> String {
+    let mut pattern = path.to_owned();
+    for (start, _) in path.rmatch_indices(app) {
+        let end = start + app.len();
+        if !path[..start].ends_with(char::is_alphanumeric) && !path[end..].starts_with(char::is_alphanumeric) {
+            pattern.replace_range(start..end, glob::APP);
+        }
+    }
+    pattern
 }
 
 /// Returns the write of the images that the clusters show for an app's fields, if those are new.
@@ -191,4 +203,18 @@ fn hotfixes_of_app(app: &App, earlier: &BTreeSet<String>) -> BTreeSet<String> {
         .chain(earlier.iter().cloned())
         .filter(|name| !is_from_source(name))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn v41_only_a_whole_word_is_the_name_of_an_app() {
+        for (path, app, expected) in [
+            ("apps/app/dev.yaml", "app", "apps/{app}/dev.yaml"),
+            ("apps/a/values-a.yaml", "a", "apps/{app}/values-{app}.yaml"),
+            ("dev/web-api.yaml", "web-api", "dev/{app}.yaml"),
+        ] {
+            assert_eq!(super::as_pattern(path, app), expected);
+        }
+    }
 }

@@ -8,7 +8,7 @@ use crate::decide::Obstacle;
 use crate::decide::goal::{Cause, goal};
 use crate::record::{Aborted, Event, Phase};
 
-fn reported(obstacle: Option<Obstacle>) -> &'static str {
+fn reported(obstacle: Option<&Obstacle>) -> &'static str {
     match obstacle {
         None => "",
         Some(Obstacle::Abort(_)) => "abort",
@@ -39,7 +39,7 @@ fn v12_v47_an_objection_decides_what_git_is_to_have() {
         }
         let objections = Vec::from_iter(effect.map(|effect| Objection { effect, text: String::new(), key: None }));
         let (goal, obstacle) = goal(&view, &view.record, Some(&Candidate::default()), &objections);
-        let found = (goal.unwrap().stage_vector.id.clone(), reported(obstacle));
+        let found = (goal.unwrap().stage_vector.id.clone(), reported(obstacle.as_ref()));
         assert_eq!(found, (format!("prod-{expected}"), report), "{effect:?}, proposed: {is_proposed}");
     }
 }
