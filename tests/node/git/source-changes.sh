@@ -56,7 +56,7 @@ setup
 if [ "$applier" = argocd ]; then
     while sleep 10; do kubectl -n argocd annotate application "$project-dev" argocd.argoproj.io/refresh=normal --overwrite; done &>/dev/null &
 fi
-trap 'result=$?; jobs -p | xargs -r kill; [ $result = 0 ] || konfidence status -n "$project"' EXIT
+trap '[ $? = 0 ] || konfidence status -n "$project"; jobs -p | xargs -r kill' EXIT
 for stage in "${stages[@]}"; do runs "$stage" v1; done
 
 step "$project: a good release goes from dev to prod"
