@@ -14,6 +14,13 @@ use crate::naming::fnv;
 /// Begins the name of a vector that has its versions in that name.
 pub const VERSIONS: &str = "git//versions:";
 
+/// Returns the name of a vector and its version.
+pub(crate) fn split_vector(vector: &str) -> Option<(&str, &str)> {
+    let name = vector.rfind('/').map_or(0, |slash| slash + 1);
+    let separator = name + vector[name..].find([':', '@'])?;
+    Some((&vector[..separator], &vector[separator + 1..])).filter(|(_, version)| !version.is_empty())
+}
+
 /// Maximum number of components in the name of a release.
 const MAX_NAMED: usize = 3;
 /// Number of hexadecimal digits from which a part of a tag is abbreviated as a commit is.

@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_types::{VectorPromotion, annotation};
+use konfidence_types::{VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
 use crate::internal::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
 use crate::internal::marks::{AUTOMATIC, Marked, REQUESTED_BY, ROLLBACK};
-use crate::promotion::{approval_comment, split_vector};
+use crate::internal::versions::split_vector;
+
+/// The condition whose message is the comment of an approval, and nothing else.
+pub(crate) const COMMENTED: &str = "Commented";
 
 /// Who wants a vector in a stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +51,7 @@ impl Consent {
         let approved_at = promotion.status.as_ref().and_then(|status| Some(status.approval.as_ref()?.approved_at.0));
         let named_at = promotion.creation_timestamp().filter(|_| is_by_hand).map(|time| time.0);
         let offer = promotion.value(&OFFER);
-        let comment = approval_comment(promotion).unwrap_or_default();
+        let comment = comment_of(promotion).unwrap_or_default();
         Self {
             origin: match is_by_hand {
                 _ if promotion.has(&ROLLBACK) => Origin::Return,
@@ -80,8 +83,19 @@ impl Consent {
     }
 }
 
+/// Returns the comment with which a promotion was approved.
+pub(crate) fn comment_of(promotion: &VectorPromotion) -> Option<&str> {
+    let status = promotion.status.as_ref()?;
+    let of_older_client = || {
+        let before =
+            format!("vector {} is approved by {}: ", promotion.spec.vector, status.approval.as_ref()?.approved_by);
+        condition(&status.conditions, condition_type::APPROVED)?.message.strip_prefix(&before)
+    };
+    condition(&status.conditions, COMMENTED).map(|comment| &*comment.message).or_else(of_older_client)
+}
+
 fn is_approved(status: &konfidence_types::VectorPromotionStatus) -> bool {
-    let approved = konfidence_types::condition(&status.conditions, konfidence_types::condition_type::APPROVED);
+    let approved = condition(&status.conditions, condition_type::APPROVED);
     approved.is_some_and(|approved| approved.status == "True")
 }
 

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::refusal::{Refusal, undecided, user_name};
 use crate::condition::{Moves, merge, to_the_second, with};
+use crate::internal::eligibility::consent::{self, COMMENTED};
 use crate::kernel::Reconciler;
 use crate::promotion::Promotions;
 use crate::promotion::objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
@@ -107,18 +108,9 @@ fn approval(
     Ok(json!({"status": {"conditions": conditions, "approval": approval, "state": state}}))
 }
 
-/// The condition whose message is the comment of an approval, and nothing else.
-const COMMENTED: &str = "Commented";
-
 /// Returns the comment with which a promotion was approved.
 pub fn approval_comment(promotion: &VectorPromotion) -> Option<&str> {
-    let status = promotion.status.as_ref()?;
-    let of_older_client = || {
-        let before =
-            format!("vector {} is approved by {}: ", promotion.spec.vector, status.approval.as_ref()?.approved_by);
-        condition(&status.conditions, condition_type::APPROVED)?.message.strip_prefix(&before)
-    };
-    condition(&status.conditions, COMMENTED).map(|comment| &*comment.message).or_else(of_older_client)
+    consent::comment_of(promotion)
 }
 
 fn message(promotion: &VectorPromotion, approver: &str, comment: &str) -> String {

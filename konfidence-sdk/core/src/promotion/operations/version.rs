@@ -28,9 +28,7 @@ const MAX_VERSION: usize = 128;
 /// assert_eq!(split_vector("registry.example:5000/menu"), None);
 /// ```
 pub fn split_vector(vector: &str) -> Option<(&str, &str)> {
-    let name = vector.rfind('/').map_or(0, |slash| slash + 1);
-    let separator = name + vector[name..].find([':', '@'])?;
-    Some((&vector[..separator], &vector[separator + 1..])).filter(|(_, version)| !version.is_empty())
+    crate::internal::versions::split_vector(vector)
 }
 
 /// Returns whether `text` is a version alone: up to 128 letters, digits and `._+-`, of which one is a digit. Without
