@@ -71,10 +71,12 @@ kubectl -n "$project-staging" create configmap faults --from-literal CRASH=yes
 kubectl -n "$project-staging" delete pods --all
 await '^pending: it fails in staging' gates
 await 'it fails in staging' status
-await . waiting
-refuses 'web=v3' konfidence approve web --to prod --version "$(waiting | grep -oP -- '--version \K\S+')"
+# The command that the status names prints the review, with the exact version.
+reviewed() { { konfidence approve web --to prod 2>&1 || true; } | grep -oP -- '--version \K\S+'; }
+await . reviewed
+refuses 'web=v3' konfidence approve web --to prod --version "$(reviewed)"
 prod_has v2
-approve -m 'web=v3 only lacks a setting of staging'
+konfidence approve web --to prod --version "$(reviewed)" -m 'web=v3 only lacks a setting of staging'
 await '^success' gates
 kubectl -n "$project-staging" delete configmap faults
 kubectl -n "$project-staging" delete pods --all
