@@ -35,7 +35,7 @@ pub(super) enum Event {
     Hotfix,
     /// A person approves the newest candidate of each stage.
     Approve,
-    /// The same with the comment that the approval asks for.
+    /// The same with the consent that the approval asks for.
     Consent,
     /// A person merges the pull request, if its status is green.
     Merge,
@@ -232,9 +232,7 @@ impl World {
             let approve = |request: &Request| ready(project.approve(&review.promotion, request));
             let request = match (approve(&Request::by("anna").dry_run(true)), gives_consent) {
                 (Ok(_), false) => Request::by("anna"),
-                (Err(ProjectError::ConsentRequired { names, .. }), true) => {
-                    Request::by("anna").comment(names.join(" "))
-                }
+                (Err(ProjectError::ConsentRequired { names, .. }), true) => Request::by("anna").consenting_to(names),
                 _ => continue,
             };
             approve(&request).unwrap();

@@ -102,6 +102,15 @@ fn v41_a_broken_file_is_no_failure_of_a_version() {
 }
 
 #[test]
+fn v41_the_version_of_an_open_pull_request_has_a_review() {
+    for (events, in_prod, expected) in [(&[][..], "1.0.0", Some("1.1.0")), (&[Merge], "1.1.0", None)] {
+        let world = story("prod waits for a merge", events, in_prod, "");
+        let review = ready(world.project().uncommitted("cart", "prod")).unwrap();
+        assert_eq!(review.as_ref().and_then(|review| review.vector.rsplit('=').next()), expected);
+    }
+}
+
+#[test]
 fn v31_a_failed_hook_stays_failed_after_a_restart() {
     story("nothing waits", &[ReleaseFailingHook, Restart], "1.0.0", "1.1.0 failed | 1.0.0 | 1.0.0");
 }
