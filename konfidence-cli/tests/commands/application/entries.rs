@@ -47,6 +47,9 @@ const CASES: [(Call, Result<&str, &str>, &str); 11] = [
     (Push("web", "3"), Err("confirm it with --allow-rolled-back"), ""),
 ];
 
+/// Stands for the promotion that waits. Its number depends on whether dev had recorded its versions when it was first offered (V47).
+const WAITING: &str = "";
+
 const THROUGH_GIT: [(Call, Result<&str, &str>, &str); 7] = [
     (Name("web", "1"), Ok(""), "konfidence push --image web=1 --wait --timeout 60s"),
     (Name("web", "2"), Ok(""), "has dev web:2; waits to-prod-3; konfidence rollback stage/dev -m slow --wait"),
@@ -56,8 +59,8 @@ const THROUGH_GIT: [(Call, Result<&str, &str>, &str); 7] = [
         "konfidence status | grep '^web ' | grep -v '2 waits'",
     ),
     (Name("web", "2"), Err("confirm it with --allow-rolled-back"), HOTFIX),
-    (Approve("to-prod-5", ""), Err("would take the hotfix cart=2 out of prod"), ""),
-    (Approve("to-prod-5", "replaces cart=2"), Ok(""), "has prod web:2; has prod cart:1"),
+    (Approve(WAITING, ""), Err("would take the hotfix cart=2 out of prod"), ""),
+    (Approve(WAITING, "replaces cart=2"), Ok(""), "has prod web:2; has prod cart:1"),
     (Name("shoes", "1"), Err("has no component shoes"), ""),
 ];
 
@@ -66,7 +69,9 @@ const HOTFIX: &str = "git pull -q; sed -i s/cart:1/cart:2/ prod.yaml; git commit
     kubectl -n shop-prod-stage wait stage/prod --for condition=ChangedByHand
     konfidence promote to-prod git//versions:cart=2,web=1; konfidence approve to-prod-4 -m adopted --wait
     kubectl -n shop-prod-stage wait stage/prod --for condition=Ready
-    konfidence push --image web=2 --allow-rolled-back --wait; waits to-prod-5";
+    konfidence push --image web=2 --allow-rolled-back --wait
+    timeout 120 sh -c 'until kubectl -n shop get vectorpromotions -o json | grep -q doubts.*gone.back; do sleep 0.1; done'
+    timeout 120 sh -c 'until kubectl -n shop get vectorpromotions | grep -q Waiting; do sleep 0.1; done'";
 
 fn shop_in_git() -> Option<Work> {
     let work = Work::with(&[]).filter(|_| real_apiserver::tools::has(&["git"], "promotion through git"))?;
@@ -217,9 +222,18 @@ async fn d290_v25_they_agree_through_git_too() {
     agree(one, other, &THROUGH_GIT).await;
 }
 
+fn with_name(work: &Work, call: Call) -> Call {
+    let Approve(WAITING, comment) = call else { return call };
+    let name = work.sh(
+        r#"kubectl -n shop get vectorpromotions -o 'jsonpath={.items[?(@.status.state=="Waiting")].metadata.name}'"#,
+    );
+    Approve(name.ok().leak(), comment)
+}
+
 async fn agree(one: Work, other: Work, cases: &[(Call, Result<&str, &str>, &str)]) {
     for &(call, expected, then) in cases {
-        let answers = [Box::pin(by_sdk(&one, call)).await, by_command(&one, call), by_api(&other, call)];
+        let [first, second] = [&one, &other].map(|work| with_name(work, call));
+        let answers = [Box::pin(by_sdk(&one, first)).await, by_command(&one, first), by_api(&other, second)];
         let fits = |answer: &Answer| match expected {
             Ok("") => answer.is_ok(),
             Ok(version) => answer.as_ref().is_ok_and(|vector| vector.ends_with(&format!("vector:{version}"))),

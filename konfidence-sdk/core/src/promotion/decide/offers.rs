@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use super::creation::Creation;
 use super::member::Member;
 use super::{Deciding, NeededChecks};
-use crate::internal::eligibility::{Candidate, Origin, objections};
+use crate::internal::eligibility::{Candidate, Consent, Origin, objections};
 use crate::internal::marks::apps::{ADOPTED, InGit};
 use crate::internal::marks::holds::{Hold, KNOWN_WITHDRAWALS, OFFER, Offer};
 use crate::internal::marks::version_history::is_withdrawn;
@@ -110,13 +110,23 @@ impl Deciding<'_> {
         }
     }
 
+    /// Returns what speaks against a promotion from drift that was created before its source had recorded the versions of its
+    /// vector. That is usual with `components`. Its approval would not cover those reasons, so a person would be asked twice.
+    fn reasons_found_later(&self, member: &Member) -> Option<String> {
+        let source = self.snapshot.source_stage(&member.stored.spec.source).ok()??;
+        let is_offered_again =
+            source.spec.vector == member.vector() && Consent::of(&member.stored).origin == Origin::Flow;
+        let offer = is_offered_again.then(|| self.snapshot.offer(&member.stored, false))??;
+        (!offer.approval_reasons.is_empty()).then(|| offer.approval_reasons.join("; "))
+    }
+
     fn why_outdated(&self, member: &Member) -> Option<String> {
         let config = self.config()?;
         let target = || self.snapshot.target_stage(&member.stored.spec.target).ok();
         if let Some(adoption) = member.stored.value(&ADOPTED).filter(|_| self.snapshot.is_of_app()) {
             return (InGit::of(&**target()?).request != Some(adoption)).then(|| "git has changed again".into());
         }
-        let shown = member.stored.value(&OFFER)?;
+        let Some(shown) = member.stored.value(&OFFER) else { return self.reasons_found_later(member) };
         if shown.renews.is_some() {
             let is_held =
                 Hold::of(target()?).is_some_and(|hold| hold.new_source.is_none() && hold.offer.asks_the_same(&shown));
