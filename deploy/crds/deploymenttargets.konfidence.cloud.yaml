@@ -185,6 +185,11 @@ spec:
                         maxLength: 63
                         type: string
                     type: object
+                  gateAllPullRequests:
+                    description: |-
+                      Whether every open pull request against the branch gets the status `konfidence/gates`, and not only those that
+                      Konfidence has opened.
+                    type: boolean
                   message:
                     description: >-
                       The first line of a commit's message, in which `{action}`, `{stage}` and

@@ -57,6 +57,10 @@ pub struct GitTarget {
     /// Whether the host is asked to merge each pull request once its own checks and reviews allow that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub auto_merge: bool,
+    /// Whether every open pull request against the branch gets the status `konfidence/gates`, and not only those that
+    /// Konfidence has opened.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gate_all_pull_requests: bool,
     /// How long a sync and its rollout may take. Waits for a person do not count. Absent: `10m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<GoDuration>,

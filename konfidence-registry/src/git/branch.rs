@@ -19,6 +19,8 @@ type Pushed = Result<Option<String>, GitError>;
 type Waiting = (Commit, oneshot::Sender<Pushed>);
 
 pub(super) struct Branch {
+    /// The branch with its present token. That of a GitHub App changes, and the clone stays.
+    pub(super) remote: Mutex<Remote>,
     mirror: Arc<tokio::sync::Mutex<Mirror>>,
     /// The commits, and when the last one came. Only a head that was read after that shows that they have lost.
     waiting: Mutex<(Vec<Waiting>, Instant)>,
@@ -38,6 +40,7 @@ fn can_follow(earlier: &Commit, next: &Commit) -> bool {
 impl Branch {
     pub(super) fn new(remote: &Remote) -> Self {
         Self {
+            remote: Mutex::new(remote.clone()),
             mirror: Arc::new(Mirror::new(remote).into()),
             waiting: Mutex::new((Vec::new(), Instant::now())),
             losers: watch::Sender::new(0),
@@ -47,6 +50,7 @@ impl Branch {
 
     pub(super) async fn mirror(&self) -> Result<OwnedMutexGuard<Mirror>, GitError> {
         let mut mirror = self.mirror.clone().lock_owned().await;
+        mirror.remote.clone_from(&lock(&self.remote));
         mirror.prepare().await?;
         Ok(mirror)
     }

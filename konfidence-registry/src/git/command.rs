@@ -20,12 +20,13 @@ const INHERITED: [&str; 6] = ["PATH", "https_proxy", "HTTPS_PROXY", "no_proxy", 
 
 const CREDENTIALS: &str = "the host does not accept the credentials; give the Secret a token that may read and push, as `konfidence setup` does from KONFIDENCE_GIT_TOKEN";
 /// What git says about a request that has had no effect, and the remedy. It has no codes for these, and no rule depends on them.
-const REFUSALS: [(&str, &str); 8] = [
+const REFUSALS: [(&str, &str); 9] = [
     ("Authentication failed", CREDENTIALS),
     ("could not read Username", CREDENTIALS),
     ("error: 403", CREDENTIALS),
     ("error: 30", "the URL redirects; write the one that the host shows for cloning, with .git"),
     ("couldn't find remote ref", "the branch does not exist; push it, or correct its name"),
+    ("not our ref", "the repository does not have this commit"),
     ("' not found", "the repository does not exist, or the token may not see it"),
     ("not appear to be a git repository", "the repository does not exist; correct its URL"),
     ("certificate", "the host's certificate is not trusted; add its CA to the Secret as ca.crt"),

@@ -6,7 +6,6 @@ mod app;
 mod branch;
 mod command;
 mod hosts;
-mod limits;
 mod mirror;
 #[cfg(test)]
 mod tests;
@@ -16,18 +15,20 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use konfidence_sdk::git::project::internal::BranchRules;
 use konfidence_sdk::git::{
-    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, PullRequest, Remote,
+    Changes, Commit, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest, ListedPullRequest, LoggedCommit,
+    MergeOutcome, PullRequest, Remote, RequiredChecks,
 };
+use serde_json::Value;
 use tokio::sync::OwnedMutexGuard;
 
 use self::branch::Branch;
-use self::hosts::Host;
-use self::limits::RateLimits;
+use self::hosts::{Host, Provider, Session};
 use self::mirror::Mirror;
 use crate::lock;
 
-/// A clone that nothing has used for so long is deleted.
+/// A clone or a session that nothing has used for so long is deleted.
 const IDLE: Duration = Duration::from_hours(1);
 
 /// Runs the program `git` in bare, shallow clones below the system's temporary folder.
@@ -38,8 +39,22 @@ const IDLE: Duration = Duration::from_hours(1);
 pub struct GitProgram {
     allows_plain: bool,
     tokens: app::AppTokens,
-    limits: RateLimits,
-    branches: Mutex<BTreeMap<Remote, (Instant, Arc<Branch>)>>,
+    /// By the host's origin with the credentials. A rate limit counts the requests of a token to all repositories.
+    sessions: Shared<Session>,
+    branches: Shared<Branch>,
+    /// The clones in which the heads of pull requests are examined. A stranger's commit thus never delays a revert.
+    scratch: Shared<Branch>,
+}
+
+/// What callers share, each with the time of its last use.
+type Shared<T> = Mutex<BTreeMap<Remote, (Instant, Arc<T>)>>;
+
+fn shared<T>(all: &Shared<T>, key: &Remote, new: impl FnOnce() -> Result<T, GitError>) -> Result<Arc<T>, GitError> {
+    let mut all = lock(all);
+    all.retain(|_, (used, _)| used.elapsed() < IDLE);
+    let found = all.get(key).map_or_else(|| new().map(Arc::new), |(_, known)| Ok(known.clone()))?;
+    all.insert(key.clone(), (Instant::now(), found.clone()));
+    Ok(found)
 }
 
 impl GitProgram {
@@ -54,32 +69,42 @@ impl GitProgram {
         self.mirror(remote).await?.try_push().await
     }
 
-    async fn admit(&self, remote: &Remote) -> Result<Remote, GitError> {
+    /// Returns what the host says about the branch's protection, and about the permissions of the credentials.
+    #[doc(hidden)]
+    pub async fn rules(&self, remote: &Remote) -> Result<BranchRules, GitError> {
+        let (_, permissions) = self.admit(remote).await?;
+        self.on_host(remote, async |host| host.rules(&permissions).await).await
+    }
+
+    /// Returns `remote` with the token that is to be sent, and the permissions of that if it is a GitHub App's.
+    async fn admit(&self, remote: &Remote) -> Result<(Remote, Value), GitError> {
         let is_plain = ["http://", "file://"].iter().any(|scheme| remote.url.starts_with(scheme));
         if remote.url.starts_with("https://") || (is_plain && self.allows_plain) {
-            return self.tokens.authorize(remote, &self.limits).await;
+            return self.tokens.authorize(remote).await;
         }
         Err(GitError::Refused("the repository's URL has to begin with https://; correct it".into()))
     }
 
+    async fn clone_in(&self, clones: &Shared<Branch>, remote: &Remote) -> Result<Arc<Branch>, GitError> {
+        let (authorized, _) = self.admit(remote).await?;
+        let branch = shared(clones, remote, || Ok(Branch::new(&authorized)))?;
+        *lock(&branch.remote) = authorized;
+        Ok(branch)
+    }
+
     async fn branch(&self, remote: &Remote) -> Result<Arc<Branch>, GitError> {
-        let remote = self.admit(remote).await?;
-        let mut branches = lock(&self.branches);
-        branches.retain(|_, (used, _)| used.elapsed() < IDLE);
-        let (used, branch) =
-            branches.entry(remote).or_insert_with_key(|remote| (Instant::now(), Arc::new(Branch::new(remote))));
-        *used = Instant::now();
-        Ok(branch.clone())
+        self.clone_in(&self.branches, remote).await
     }
 
     async fn mirror(&self, remote: &Remote) -> Result<OwnedMutexGuard<Mirror>, GitError> {
         self.branch(remote).await?.mirror().await
     }
 
-    /// Returns `result`. After a refusal, a GitHub App gets a new token for its next request.
-    fn checked<T>(&self, remote: &Remote, result: Result<T, GitError>) -> Result<T, GitError> {
+    /// Returns `result`. After a refusal, a GitHub App gets a new token.
+    async fn checked<T>(&self, remote: &Remote, branch: &Branch, result: Result<T, GitError>) -> Result<T, GitError> {
         if matches!(result, Err(GitError::Refused(_))) {
-            self.tokens.forget(remote);
+            let authorized = lock(&branch.remote).clone();
+            self.tokens.note_refusal(remote, &authorized).await;
         }
         result
     }
@@ -89,11 +114,15 @@ impl GitProgram {
         remote: &Remote,
         request: impl AsyncFnOnce(&Host<'_>) -> Result<T, GitError>,
     ) -> Result<T, GitError> {
-        let authorized = self.admit(remote).await?;
-        let host = Host::of(&authorized, &self.limits)?;
+        let (authorized, _) = self.admit(remote).await?;
+        let mut origin = Remote::new(remote.url.splitn(4, '/').take(3).collect::<Vec<_>>().join("/"), "");
+        origin.credentials.clone_from(&remote.credentials);
+        let new =
+            || Session::new(&remote.credentials).map_err(|why| GitError::Refused(format!("{}: {why}", remote.url)));
+        let host = Host::of(&authorized, shared(&self.sessions, &origin, new)?)?;
         let result = request(&host).await;
         if host.has_refused_the_token() {
-            self.tokens.forget(remote);
+            self.tokens.note_refusal(remote, &authorized).await;
         }
         result
     }
@@ -103,7 +132,9 @@ impl GitProgram {
 impl Git for GitProgram {
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
         let asked = Instant::now();
-        self.checked(remote, self.mirror(remote).await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await)
+        let branch = self.branch(remote).await?;
+        let head = branch.mirror().await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await;
+        self.checked(remote, &branch, head).await
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
@@ -119,7 +150,8 @@ impl Git for GitProgram {
     }
 
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
-        self.checked(remote, self.branch(remote).await?.push(commit).await)
+        let branch = self.branch(remote).await?;
+        self.checked(remote, &branch, branch.push(commit).await).await
     }
 
     async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
@@ -158,7 +190,24 @@ impl Git for GitProgram {
     }
 
     async fn auto_merge(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {
-        self.on_host(remote, async |host| host.merge(request).await).await
+        match self.try_merge(remote, request, RequiredChecks::All).await? {
+            MergeOutcome::Merged => Ok(()),
+            MergeOutcome::Checking(text) => Err(GitError::Refused(text)),
+            _ => Err(GitError::Refused("it is behind its branch; update it".into())),
+        }
+    }
+
+    async fn try_merge(
+        &self,
+        remote: &Remote,
+        request: &PullRequest,
+        checks: RequiredChecks,
+    ) -> Result<MergeOutcome, GitError> {
+        self.on_host(remote, async |host| host.merge(request, checks).await).await
+    }
+
+    async fn update_branch(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {
+        self.on_host(remote, async |host| host.update_branch(request).await).await
     }
 
     async fn cancel_auto_merge(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {
@@ -166,11 +215,32 @@ impl Git for GitProgram {
     }
 
     async fn show_gates(&self, remote: &Remote, commit: &str, are_open: bool) -> Result<(), GitError> {
-        let closed = (!are_open).then_some("A gate has closed");
-        self.on_host(remote, async |host| host.show_gates(commit, closed).await).await
+        let status =
+            if are_open { GatesStatus::open("The gates are open") } else { GatesStatus::closed("A gate has closed") };
+        self.on_host(remote, async |host| host.show_on_commit(commit, &status).await).await
     }
 
     async fn show_closed_gates(&self, remote: &Remote, commit: &str, reason: &str) -> Result<(), GitError> {
-        self.on_host(remote, async |host| host.show_gates(commit, Some(reason)).await).await
+        self.on_host(remote, async |host| host.show_on_commit(commit, &GatesStatus::closed(reason)).await).await
+    }
+
+    async fn show_status(&self, remote: &Remote, request: &PullRequest, status: &GatesStatus) -> Result<(), GitError> {
+        self.on_host(remote, async |host| host.show_status(request, status).await).await
+    }
+
+    fn loses_statuses(&self, remote: &Remote) -> bool {
+        matches!(hosts::locate(remote), Ok((Provider::GitLab, _)))
+    }
+
+    async fn list_pull_requests(&self, remote: &Remote) -> Result<Vec<ListedPullRequest>, GitError> {
+        self.on_host(remote, async |host| host.list().await).await
+    }
+
+    async fn changes(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Option<Changes>, GitError> {
+        self.clone_in(&self.scratch, remote).await?.mirror().await?.changes(commit, paths).await.map(Some)
+    }
+
+    async fn merged_by(&self, remote: &Remote, commit: &str) -> Result<Option<String>, GitError> {
+        self.on_host(remote, async |host| host.merged_by(commit).await).await
     }
 }

@@ -25,6 +25,7 @@ GET /api/v3/repos/o/r/pulls?head=o%3Ab&state=all => 200 []
 POST /api/v3/repos/o/r/statuses/c {"state":"pending","context":"konfidence/gates","description":"A gate has closed"} => 201 {}
 GET /api/v3/repos/o/r/pulls/7 => 200 {"mergeable_state":"has_hooks"}
 GET /api/v3/repos/o/r => 200 {"allow_squash_merge":false,"allow_merge_commit":true}
+GET /api/v3/repos/o/r/rules/branches/main?per_page=100 => 404 {}
 PUT /api/v3/repos/o/r/pulls/7/merge {"sha":"c","merge_method":"merge"} => 200 {}
 GET /api/v3/repos/o/r/pulls/7 => 200 {"mergeable_state":"blocked"}
 GET /api/v3/repos/o/r/pulls/7 => 200 {"auto_merge":{},"node_id":"N"}
@@ -39,7 +40,7 @@ GET /api/v4/projects/g%2Fo%2Fr/merge_requests/7 => 200 {"iid":7,"state":"opened"
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests/7 => 404 {}
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests?source_branch=b&state=all => 200 []
 GET /api/v4/projects/g%2Fo%2Fr/pipelines?sha=c => 200 [{"id":4,"ref":"b","source":"external"},{"id":3,"ref":"b","source":"push"}]
-POST /api/v4/projects/g%2Fo%2Fr/statuses/c {"state":"pending","context":"konfidence/gates","description":"A gate has closed","pipeline_id":3,"ref":"b"} => 400 {"message":"Cannot transition status via :enqueue from :pending"}
+POST /api/v4/projects/g%2Fo%2Fr/statuses/c {"state":"pending","context":"konfidence/gates","description":"A gate has closed","pipeline_id":3,"ref":"b"} => 201 {}
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests/7 => 200 {"detailed_merge_status":"mergeable","head_pipeline":{"status":"success"}}
 PUT /api/v4/projects/g%2Fo%2Fr/merge_requests/7/merge {"sha":"c"} => 200 {}
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests/7 => 200 {"detailed_merge_status":"mergeable","head_pipeline":{"status":"running"}}
@@ -187,8 +188,10 @@ async fn an_app_keeps_its_token_until_that_is_refused() {
     remote.credentials.app_id = "42".into();
     let git = GitProgram::default().allowing_plain(true);
     git.show_gates(&remote, "c", true).await.unwrap();
+    let clone = git.branch(&remote).await.unwrap();
     git.close(&remote, 7).await.unwrap_err();
     git.close(&remote, 7).await.unwrap();
+    assert!(std::sync::Arc::ptr_eq(&clone, &git.branch(&remote).await.unwrap()), "a new token keeps the clone");
 
     let tokens = finish();
     let jwt = tokens[0].as_str();

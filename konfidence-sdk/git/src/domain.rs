@@ -137,7 +137,12 @@ impl Domain for GitReleases {
             Effect::Exchange(key, exchange) => {
                 let before =
                     memory.exchange.as_ref().filter(|(last, _)| last.question == exchange.question).map(|(_, job)| job);
-                let job = RetriedJob::start(&self.background, key, before, exchange.clone().run(self.git.clone()));
+                let job = RetriedJob::start(
+                    &self.background,
+                    key,
+                    before,
+                    exchange.clone().run(self.git.clone(), self.turns.clone()),
+                );
                 memory.exchange = Some((*exchange, job));
             }
             Effect::Nudge(nudge) => {

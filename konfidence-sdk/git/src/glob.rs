@@ -44,3 +44,21 @@ fn rest<'a>(pattern: &str, text: &'a str, app: Option<&'a str>) -> Option<Match<
         }
     })
 }
+
+/// Returns a path from the repository's root for `path`, which is relative to `folder`. `None`: it leaves the repository.
+pub(crate) fn resolve(folder: &str, path: &str) -> Option<String> {
+    let mut parts = Vec::new();
+    for part in folder.split('/').filter(|_| !path.starts_with('/')).chain(path.split('/')) {
+        match part {
+            "" | "." => {}
+            ".." => _ = parts.pop()?,
+            name => parts.push(name),
+        }
+    }
+    Some(parts.join("/"))
+}
+
+/// Returns whether `word` stands in `path` by itself, and not as a part of a longer word.
+pub(crate) fn has_word(path: &str, word: &str) -> bool {
+    format!("-{}-", path.replace(['/', '.', '_'], "-")).contains(&format!("-{word}-"))
+}

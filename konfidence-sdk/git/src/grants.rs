@@ -68,6 +68,11 @@ impl Grants {
         access::admit(target, self.allowed.as_ref().map_err(Fault::clone)?, &self.parent)
     }
 
+    /// Returns the entry for the branch of `target`, whether or not it allows all that the target names.
+    pub(crate) fn entry_for(&self, target: &GitTarget) -> Option<&GitAccess> {
+        self.allowed.iter().flatten().find(|access| access.url == target.url && access.branch == target.branch)
+    }
+
     /// Returns the branch of an entry with its credentials, and the clusters in its Secret.
     pub(crate) fn open(&self, access: &GitAccess) -> Result<(Remote, Kubeconfigs), Fault> {
         let remote = Remote::new(&access.url, &access.branch);

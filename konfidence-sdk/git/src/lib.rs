@@ -16,6 +16,7 @@
 //! | `load` | all that a decision on one Stage reads |
 //! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
 //! | `decide` | the rules |
+//! | `all_pull_requests` | the status of the gates on the pull requests of others |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
@@ -30,6 +31,7 @@ use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeliveredStage;
 
 mod access;
+mod all_pull_requests;
 mod decide;
 mod domain;
 mod evidence;
@@ -47,6 +49,8 @@ mod record;
 mod review;
 mod versions;
 
+#[doc(hidden)]
+pub use all_pull_requests::AllPullRequests;
 pub use domain::{Action, ClusterStore, GitStore};
 #[doc(hidden)]
 pub use domain::{Effect, Memory};
@@ -58,8 +62,9 @@ pub use observe::cache::ClusterCache;
 #[doc(hidden)]
 pub use observe::kinds;
 pub use port::{
-    Clusters, Commit, Credentials, FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, LoggedCommit,
-    MemoryGit, PullRequest, PullRequestState, Remote, check_conformance,
+    Changes, Clusters, Commit, Credentials, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest,
+    HistoryStart, ListedPullRequest, LoggedCommit, MemoryGit, MergeOutcome, PullRequest, PullRequestState, Remote,
+    RequiredChecks, check_conformance,
 };
 
 /// The domain that releases the vector of each Stage whose DeploymentTarget has the type `konfidence.cloud/git`.
@@ -72,6 +77,7 @@ pub struct GitReleases {
     background: Background<Key<DeliveredStage>>,
     clusters: Option<Arc<dyn Clusters>>,
     grants: Arc<grants::SharedGrants>,
+    turns: Arc<exchange::Turns>,
     interval: SignedDuration,
 }
 
@@ -86,6 +92,7 @@ impl GitReleases {
             background: Background::default(),
             clusters: None,
             grants: Arc::default(),
+            turns: Arc::default(),
             interval: SignedDuration::from_secs(20),
         }
     }

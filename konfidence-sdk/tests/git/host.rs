@@ -29,6 +29,8 @@ pub(crate) struct State {
     /// While it has a list, pushes end there without an answer.
     pub(crate) held: Option<Vec<Commit>>,
     pub(crate) is_down: bool,
+    /// Whether only the API for pull requests is down.
+    pub(crate) has_rate_limit: bool,
     /// Each status that was shown, with its commit.
     pub(crate) gates: Vec<(String, bool)>,
     pub(crate) refuses_statuses: bool,
@@ -110,6 +112,9 @@ impl Git for Host {
         branch: &str,
         number: Option<u64>,
     ) -> Result<Option<PullRequest>, GitError> {
+        if self.state().has_rate_limit {
+            return Err(GitError::Unavailable("the API has a rate limit".into()));
+        }
         let found = self.answer()?.pull_request(remote, branch, number).await?;
         let state = self.state();
         Ok(found.filter(|request| !state.deleted.contains(&request.number)).map(|mut request| {

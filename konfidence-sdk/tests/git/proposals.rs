@@ -130,3 +130,46 @@ fn v24_a_number_means_nothing_in_another_repository() {
     world.run(20);
     world.expect("v1", "v1", "pulls/2 waits");
 }
+
+#[test]
+fn v52_the_branch_is_read_while_the_hosts_api_fails() {
+    let limited = || {
+        let world = World::new(&json!({"pullRequest": true}));
+        world.promote("v2");
+        world.host.state().has_rate_limit = true;
+        world.run(20);
+        world.expect("v1", "v1", "has a rate limit");
+        world
+    };
+    let merged = limited();
+    merged.host.merge();
+    merged.sync(&json!({}));
+    merged.expect("v2", "v2", "pulls/1");
+
+    let edited = limited();
+    edited.edit("fix");
+    edited.run(20);
+    let ledger = edited.get::<Stage>()["metadata"]["annotations"]["konfidence.cloud/versions"].to_string();
+    assert!(ledger.contains("fix") && edited.host.open_request().is_some(), "{ledger}");
+    edited.host.state().has_rate_limit = false;
+    edited.run(20);
+    assert_eq!(edited.host.open_request(), None);
+}
+
+#[test]
+fn v17_a_release_that_has_failed_before_its_arrival_is_seen_is_reverted() {
+    for settings in [json!({"pullRequest": true}), json!({})] {
+        let world = World::new(&settings);
+        world.host.state().held = settings["pullRequest"].is_null().then(Vec::new);
+        world.promote("v2");
+        // The merge, or the push without an answer, arrives and fails while the controllers do not look.
+        world.host.merge();
+        if world.host.state().held.take().is_some() {
+            world.edit("v2");
+        }
+        world.sync(&json!({"operationState": {"phase": "Failed"}}));
+        world.run(20);
+        world.host.merge();
+        assert_eq!(world.tag(), "v1", "{settings}: {}", world.conditions());
+    }
+}

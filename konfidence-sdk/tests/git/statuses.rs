@@ -1,6 +1,6 @@
 //! What the statuses of Argo CD and Flux show where no pod is seen.
 
-use konfidence_sdk::git::kinds::{Application, HelmRelease};
+use konfidence_sdk::git::kinds::{Application, HelmRelease, Kustomization};
 use konfidence_sdk::types::Stage;
 use serde_json::{Value, json};
 
@@ -32,6 +32,12 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
             "cannot be compared",
         ),
         (json!({"sync": {"status": "Unknown"}, "health": {"status": "Degraded"}}), "v1", "v1", "is Degraded"),
+        (
+            json!({"operationState": {"phase": "Running", "message": "Waiting for pruning confirmation of v1/Secret/old"}}),
+            "v2",
+            "v1",
+            "until a person confirms what it prunes",
+        ),
         (json!({"reconciledAt": "0"}), "v2", "v1", "to assess it"),
         (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
         (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),
@@ -153,5 +159,68 @@ fn v15_one_of_two_helm_releases_does_not_confirm_the_other() {
     apply(object("eu", "v2"));
     assert!(world.active() == "v1" && world.conditions().contains("shop/us gets web v2"), "{}", world.conditions());
     apply(object("us", "v2"));
+    assert_eq!(world.active(), "v2");
+}
+
+#[test]
+fn v13_a_hydrator_reports_the_commit_that_it_has_rendered() {
+    let failed = json!({"phase": "Failed", "message": "no such chart"});
+    // Whether it has rendered our commit, its present operation, the image that runs, and the outcome as in the first table.
+    for (has_rendered, operation, image, in_git, active, text) in [
+        (true, json!({}), "web:v2", "v2", "v2", ""),
+        (false, json!({}), "web:v1", "v2", "v1", "yet to fetch"),
+        (false, failed, "web:v1", "v1", "v1", "cannot be hydrated: no such chart"),
+    ] {
+        let world = World::new(&json!({}));
+        let hydrator = json!({
+            "drySource": {"repoURL": URL, "targetRevision": "main", "path": "dev"},
+            "syncSource": {"targetBranch": "rendered", "path": "out"},
+        });
+        let old = world.host.git.commit("main", "other", "");
+        world.patch::<Application>(&json!({"spec": {"source": null, "sourceHydrator": hydrator}}));
+        world.promote("v2");
+        let new = world.host.git.commit("main", "other", "");
+        let mut operation = operation;
+        operation["drySHA"] = new.clone().into();
+        let rendered = json!({"drySHA": if has_rendered { new } else { old }, "hydratedSHA": "abc"});
+        let compared =
+            json!({"sourceHydrator": null, "source": {"repoURL": URL, "targetRevision": "rendered", "path": "out"}});
+        world.sync(&json!({
+            "sync": {"revision": "abc", "comparedTo": compared},
+            "operationState": {"syncResult": {"revision": "abc"}},
+            "sourceHydrator": {"lastSuccessfulOperation": rendered, "currentOperation": operation},
+            "summary": {"images": [image]},
+        }));
+        world.run(900);
+        world.expect(in_git, active, text);
+    }
+}
+
+#[test]
+fn v13_a_kustomization_may_read_another_repositorys_main() {
+    let field = json!({"component": "web", "file": FILE, "path": "spec.images[name=web].newTag"});
+    let world = World::without_stage(&json!({"observe": ["Kustomization/shop/dev"], "fields": [field]}));
+    let spec = |tag: &str| json!({"sourceRef": {"kind": "GitRepository"}, "wait": true, "images": [{"name": "web", "newTag": tag}]});
+    let apply = |tag: &str| {
+        let revision = format!("main@sha1:{}", "f".repeat(40));
+        let ready = json!({"type": "Ready", "status": "True", "observedGeneration": 1});
+        let mut status =
+            json!({"lastAttemptedRevision": revision, "lastAppliedRevision": revision, "conditions": [ready]});
+        status["inventory"]["entries"] = json!([{"id": "unseen_web_apps_Deployment"}]);
+        world.put::<Kustomization>(
+            json!({"metadata": {"namespace": "shop", "name": "dev"}, "spec": spec(tag), "status": status}),
+        );
+        world.run(1);
+    };
+    world.host.git.commit("main", FILE, &json!({"spec": spec("v1")}).to_string());
+    world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
+    apply("v1");
+    world.promote("v2");
+    assert!(
+        world.active() == "v1" && world.conditions().contains("has yet to get the new version"),
+        "{}",
+        world.conditions()
+    );
+    apply("v2");
     assert_eq!(world.active(), "v2");
 }

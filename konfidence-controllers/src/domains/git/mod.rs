@@ -7,9 +7,12 @@ use std::time::Duration;
 
 use konfidence_kube::process::Controller;
 use konfidence_registry::GitProgram;
-use konfidence_sdk::git::{GitReleases, Settings};
+use konfidence_sdk::git::{AllPullRequests, GitReleases, Settings};
 use konfidence_sdk::kernel::{ApiVerb, Permission};
-use konfidence_sdk::types::Landscape;
+use konfidence_sdk::policy::Policies;
+use konfidence_sdk::types::delivery::VectorActivation;
+use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
+use konfidence_sdk::types::{Landscape, VectorPromotionConfig};
 
 use super::deployer::vectors;
 use super::{Assemble, Context, Entry, Parts};
@@ -45,6 +48,8 @@ impl Assemble for Flags {
         let releases =
             self.git_interval.map(Duration::from_secs).into_iter().fold(releases, GitReleases::with_interval);
         let releases = releases.with_clusters(clusters.clone());
+        let all_pull_requests = AllPullRequests::new(releases.clone());
+        let connected = releases.clone();
         parts.run(Controller::new(releases.clone()).through(move |store| {
             releases.connect(store.clone());
             clusters.connect(store.client().clone());
@@ -52,5 +57,21 @@ impl Assemble for Flags {
         }));
         // The permission to list workloads and pods is granted for single namespaces, by `konfidence setup`.
         parts.also_needs(Permission::on::<Landscape>([ApiVerb::List]));
+
+        parts.run(Controller::new(all_pull_requests.clone()).through(move |store| {
+            connected.connect(store.clone());
+            all_pull_requests.connect(Policies::over(store.clone()));
+            Arc::new(store)
+        }));
+        // It reads the gates as the domain `policy` does, and from that one's caches where both run in one process.
+        for permission in [
+            Permission::on::<StagePolicy>([ApiVerb::Get, ApiVerb::List]),
+            Permission::on::<GateRecord>([ApiVerb::List]),
+            Permission::on::<Landscape>([ApiVerb::Get]),
+            Permission::on::<VectorPromotionConfig>([ApiVerb::Get, ApiVerb::List]),
+            Permission::on::<VectorActivation>([ApiVerb::Get]),
+        ] {
+            parts.also_needs(permission);
+        }
     }
 }

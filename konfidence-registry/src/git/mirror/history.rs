@@ -22,7 +22,7 @@ pub(super) const POLL_DEPTH: usize = 16;
 /// Number of older commits that one request fetches.
 const STEP: usize = 250;
 /// A clone of this size gets no older commits.
-const MAX_CLONE: u64 = 128 << 20;
+pub(super) const MAX_CLONE: u64 = 128 << 20;
 /// Maximum size of a list of commits, and of the texts in one history.
 const MAX_BYTES: usize = 32 << 20;
 /// Maximum number of blobs that are fetched for stages that have not asked yet.
@@ -180,7 +180,7 @@ impl Mirror {
     }
 
     /// Returns the size of the packs that were fetched.
-    fn size(&self) -> u64 {
+    pub(super) fn size(&self) -> u64 {
         let packs =
             self.folder.iter().flat_map(|folder| std::fs::read_dir(folder.path().join("objects/pack"))).flatten();
         packs.filter_map(|pack| Some(pack.ok()?.metadata().ok()?.len())).sum()

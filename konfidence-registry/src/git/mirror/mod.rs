@@ -1,5 +1,6 @@
 //! A bare, shallow clone of one branch. It has only the blobs that were read, if the host can send those later.
 
+mod changes;
 mod history;
 #[cfg(test)]
 mod tests;
@@ -42,7 +43,7 @@ fn ancestry(path: &str) -> impl Iterator<Item = &str> {
 }
 
 pub(super) struct Mirror {
-    remote: Remote,
+    pub(super) remote: Remote,
     /// It is taken out while git runs. So a run that is cancelled takes the clone with it, and leaves no lock file behind.
     folder: Option<TempDir>,
     /// The head, and when the request that showed it began.

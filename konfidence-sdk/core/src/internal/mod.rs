@@ -18,6 +18,7 @@ pub mod marks;
 pub mod named;
 pub mod pods;
 mod private;
+pub mod proposed;
 #[cfg(feature = "registry")]
 pub mod provenance;
 pub mod retried;

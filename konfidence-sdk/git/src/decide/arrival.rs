@@ -7,6 +7,7 @@ use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit};
 use super::forms;
 use super::release::link_to;
 use crate::exchange::Answer;
+use crate::glob::has_word;
 use crate::load::View;
 use crate::review::is_link;
 
@@ -67,8 +68,4 @@ fn is_of_stage(view: &View, file: &str) -> bool {
 
 fn is_below(file: &str, folder: &str) -> bool {
     file.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
-}
-
-pub(super) fn has_word(path: &str, word: &str) -> bool {
-    format!("-{}-", path.replace(['/', '.', '_'], "-")).contains(&format!("-{word}-"))
 }

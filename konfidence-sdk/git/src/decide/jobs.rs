@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
 use konfidence_sdk_core::internal::eligibility::{Histories, Origin};
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
@@ -11,12 +12,12 @@ use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
 use kube::core::ApiResource;
 use serde_json::{Value, json};
 
-use super::{INTERVAL, confirmed, eligibility, forms, release};
+use super::{INTERVAL, confirmed, eligibility, forms, release, suspects};
 use crate::domain::Nudge;
 use crate::exchange::{Answer, Exchange, Question};
 use crate::fault::Fault;
 use crate::load::View;
-use crate::observe::kinds::{Application, HelmRelease};
+use crate::observe::kinds::{Application, Body, HelmRelease};
 use crate::observe::{Kind, Observed, argocd, condition};
 use crate::record::{Phase, Record, Release};
 use crate::{Action, Effect, GitReleases, GitStore, Remote, fields};
@@ -24,6 +25,8 @@ use crate::{Action, Effect, GitReleases, GitStore, Remote, fields};
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(1), INTERVAL);
 /// How often an open pull request is read.
 const PULL_REQUEST_INTERVAL: SignedDuration = SignedDuration::from_secs(15);
+/// The same while our other pull requests wait for it.
+const TURN_INTERVAL: SignedDuration = SignedDuration::from_secs(3);
 
 pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question {
     let record = &view.record;
@@ -62,7 +65,8 @@ fn revisions(view: &View) -> BTreeSet<String> {
     let revisions = view.observed.iter().flat_map(|object| {
         let is_open = !release.fetched_by.contains(&object.name.to_string());
         let synced = object.synced_revision(&view.target).filter(|_| object.name.kind == Kind::Application);
-        [object.revision(&view.target).filter(|_| is_open), synced]
+        let hydrated = object.body.as_ref().and_then(|body| argocd::failed_hydration(body)?["drySHA"].as_str());
+        [object.revision(&view.target).filter(|_| is_open), synced, hydrated]
     });
     let others = revisions.flatten().filter(|commit| !commit.is_empty() && release.commit.as_deref() != Some(commit));
     others.map(str::to_owned).collect()
@@ -88,7 +92,12 @@ fn schedule(
     let max_age = if lacks_log { Duration::ZERO } else { form.shared_head_age(interval, retry.is_some()) };
     if last.question == *question {
         let is_complete = revisions.is_subset(&last.revisions) && !lacks_log;
-        let poll = if is_complete { form.next_poll(attempt.ended(now), interval) } else { now };
+        let proposal = answer(view, question).and_then(|answer| answer.ok()?.proposal.as_ref());
+        let poll = match proposal {
+            _ if !is_complete => now,
+            Some(proposal) if proposal.has_turn => after(attempt.ended(now), TURN_INTERVAL),
+            _ => form.next_poll(attempt.ended(now), interval),
+        };
         return Some((retry.unwrap_or(poll), max_age));
     }
     // A push fails unless its parent is still the head, so the histories of its own branch need no new fetch.
@@ -114,6 +123,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
     let same_branch = view.source.branches.iter().filter(|earlier| earlier.remote == question.remote);
     let exchange = Exchange {
         revisions,
+        applied_paths: if history_since.is_some() { suspects::applied_paths(view) } else { BTreeSet::new() },
         history_since,
         baseline: question.pending.as_ref().map(|_| release::baseline(view, &view.record, now)),
         // After a failure, it is not known which status the head of a pull request has.
@@ -123,6 +133,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
         recorded,
         max_age,
+        now,
         question,
     };
     let is_write = exchange.question.pending.is_some() && exchange.resting_proposal().is_none();
@@ -153,16 +164,24 @@ pub(super) fn stuck_objects<'a>(view: &'a View, release: &'a Release) -> impl It
 /// Returns whether `commit` is known to have other values than `release`.
 fn is_superseded(view: &View, release: &Release, commit: &str) -> bool {
     let answer = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.as_ref().ok());
-    let values = answer.and_then(|answer| answer.earlier.get(commit));
+    let values = answer.and_then(|answer| answer.earlier.get(commit)?.as_ref());
     values.is_some_and(|values| !fields::differing(&view.target.fields, values, &release.values).is_empty())
 }
 
 /// Asks each Application for a refresh. By itself, Argo CD reads git every three minutes.
 pub(super) fn refreshes(view: &View) -> Vec<Step<GitReleases>> {
-    let refresh = json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}});
+    let refresh = |application: &Body| {
+        let mut annotations = json!({"argocd.argoproj.io/refresh": "normal"});
+        if argocd::has_hydrator(application) {
+            annotations["argocd.argoproj.io/hydrate"] = "normal".into();
+        }
+        json!({"metadata": {"annotations": annotations}})
+    };
     let applications = view.observed.iter().filter(|object| object.name.kind == Kind::Application);
     applications
-        .filter_map(|object| Some(nudge(view, object, &Application(object.body.clone()?), refresh.clone())))
+        .filter_map(|object| {
+            object.body.as_ref().map(|body| nudge(view, object, &Application(body.clone()), refresh(body)))
+        })
         .collect()
 }
 

@@ -108,7 +108,11 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
     let (record, unwritten) = writing::write(view, record, candidate.as_ref(), &objections, answer, now);
     let (record, watch) = watching::watch(view, record, answer, now);
     obstacles.extend(unreadable.into_iter().chain(unwritten));
-    obstacles.extend(watch.as_ref().and_then(|watch| watch.abort.clone()).map(Obstacle::Abort));
+    // A release may have failed by the time its arrival is seen. Its revert follows from the record, so that is stored first.
+    let has_just_arrived = view.record.pending.is_some() && record.pending.is_none();
+    obstacles.extend(
+        watch.as_ref().and_then(|watch| watch.abort.clone()).filter(|_| !has_just_arrived).map(Obstacle::Abort),
+    );
     if let Some(watch) = &watch {
         plan.wake_at(watch.next_look);
     }

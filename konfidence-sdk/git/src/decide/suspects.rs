@@ -1,43 +1,70 @@
 //! The commits of other writers that a failure names (V23).
 
-use super::forms;
+use std::collections::BTreeSet;
+
 use super::message::VECTOR;
-use crate::LoggedCommit;
-use crate::exchange::Answer;
+use super::{forms, release};
+use crate::exchange::{Answer, is_read};
+use crate::glob::resolve;
 use crate::load::View;
-use crate::observe::{argocd, text};
+use crate::observe::{Kind, Observed, argocd, items, text};
+use crate::{LoggedCommit, fields};
 
 /// Maximum number of commits that are named.
 const MAX_SUSPECTS: usize = 3;
 
+/// Returns the files and the folders of our repository that the Stage's appliers name, and the files of its fields.
+pub(super) fn applied_paths(view: &View) -> BTreeSet<String> {
+    let named = view.observed.iter().flat_map(|object| paths_of(view, object));
+    named.chain(fields::files(&view.target.fields)).collect()
+}
+
+fn paths_of(view: &View, object: &Observed) -> Vec<String> {
+    let Some(body) = &object.body else { return Vec::new() };
+    match object.name.kind {
+        Kind::Application => argocd::paths(body, &view.target),
+        Kind::Kustomization if object.revision(&view.target).is_none() => Vec::new(),
+        Kind::Kustomization => {
+            let folder = text(&body.spec["path"]);
+            let components = items(&body.spec["components"]).iter().map(text);
+            components.chain(["."]).filter_map(|path| resolve(folder, path)).collect()
+        }
+        // What applies these objects is not observed, and is taken to read the folders of their files.
+        Kind::HelmRelease | Kind::Deployment | Kind::StatefulSet => {
+            let chart = &body.spec["chart"]["spec"];
+            let in_git = [&chart["chart"]].into_iter().chain(items(&chart["valuesFiles"]));
+            let in_git =
+                in_git.filter(|_| chart["sourceRef"]["kind"] == "GitRepository").map(|path| resolve("", text(path)));
+            view.target.fields.iter().map(|field| resolve(&field.file, "..")).chain(in_git).flatten().collect()
+        }
+    }
+}
+
 /// Names the commits of others that the cluster may have got together with a release that fails.
 pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
-    if view.record.committed.as_ref().is_some_and(|release| release.is_adopted) {
-        return String::new();
-    }
-    let applications = view.observed.iter().filter_map(|object| object.body.as_ref());
-    let sources = applications.flat_map(|body| argocd::sources(&body.spec).iter().chain([&body.spec]));
-    let folders = sources.map(|source| text(&source["path"]).trim_start_matches("./")).filter(|path| !path.is_empty());
-    let places: Vec<_> = folders.chain(view.target.fields.iter().map(|field| &*field.file)).collect();
+    let Some(answer) = answer.filter(|answer| answer.history.is_some()) else { return String::new() };
+    let places = applied_paths(view);
     let others: Vec<_> = view.siblings.iter().filter_map(|it| it.target.as_ref()).flat_map(|it| &it.fields).collect();
     let all_fields: Vec<_> = view.target.fields.iter().chain(others.iter().copied()).collect();
     let is_of_other_app = |file: &str| forms::of(view).owner_of(view, &all_fields, file).is_some();
     // A file is the likelier cause the more folders it shares with what this stage deploys.
     let nearness = |file: &String| {
         let shared =
-            |place: &&str| place.split('/').zip(file.split('/')).take_while(|(one, other)| one == other).count();
-        let is_of_other_stage = !places.contains(&&**file) && others.iter().any(|field| field.file == *file);
-        (!is_of_other_stage && !is_of_other_app(file)).then(|| places.iter().map(shared).max())
+            |place: &String| place.split('/').zip(file.split('/')).take_while(|(one, other)| one == other).count();
+        let is_of_other_stage = !places.contains(file) && others.iter().any(|field| field.file == *file);
+        (is_read(&answer.inputs, file) && !is_of_other_stage && !is_of_other_app(file))
+            .then(|| places.iter().map(shared).max())
     };
     // A squash may keep only the title, and appends the number of the pull request.
     let link = view.record.committed.as_ref().and_then(|release| release.link.as_ref());
     let number = link.and_then(|link| link.rsplit('/').next()).map(|number| format!("(#{number})"));
     let is_release = |commit: &LoggedCommit| {
         let title = commit.message.lines().next().unwrap_or_default();
-        number.as_ref().is_some_and(|number| title.ends_with(number))
+        link == Some(&release::link_to(view, &commit.id))
+            || number.as_ref().is_some_and(|number| title.ends_with(number))
             || commit.message.lines().any(|line| line.trim_start().starts_with(VECTOR))
     };
-    let history = answer.and_then(|answer| answer.history.as_ref()).into_iter().flatten().filter(|it| !is_release(it));
+    let history = answer.history.iter().flatten().filter(|it| !is_release(it));
     let mut ranked: Vec<_> =
         history.filter_map(|commit| Some((commit.files.iter().filter_map(nearness).max()?, commit))).collect();
     ranked.sort_by_key(|(nearness, _)| std::cmp::Reverse(*nearness));

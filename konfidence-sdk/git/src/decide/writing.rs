@@ -49,6 +49,13 @@ pub(super) fn write(
     {
         obstacle = begin(view, &mut record, goal.as_ref(), answer, now);
     }
+    // While the host cannot be asked to close a pull request, no release begins, but a person's commit is still recorded (V52).
+    let is_closing = record.pending.as_ref().is_some_and(|pending| pending.release.phase != Phase::Proposing);
+    if let Some(answer) =
+        answer.filter(|it| it.host_fault.is_some() && is_closing && record.pending == view.record.pending)
+    {
+        obstacle = begin(view, &mut record, None, answer, now).or(obstacle);
+    }
     record.held.take_if(|held| goal.is_some_and(|goal| goal.stage_vector.id != held.id));
     hotfixes::forget_replaced(view, &mut record);
     if record.pending != view.record.pending {
@@ -116,8 +123,15 @@ pub(super) fn event(view: &View, release: &Release, standing: Standing, answer: 
     let stays_open = release.phase == Phase::Proposing && request.is_some_and(is_open);
     let has_arrived =
         state == Some(Merged) || answer.has_passed_through || agree(view, &answer.values, &release.values);
-    if has_arrived && !stays_open {
+    let is_followed = |last: &Release| {
+        release.phase == Phase::Closing && last.is_adopted && !agree(view, &last.values, &release.replaced)
+    };
+    if has_arrived && !stays_open && !view.record.committed.as_ref().is_some_and(is_followed) {
         return Some(Event::Arrived);
+    }
+    if answer.host_fault.is_some() {
+        let has_ended = standing == Standing::Unwanted || !agree(view, &answer.values, &release.replaced);
+        return (release.phase == Phase::Proposing && has_ended).then_some(Event::Unwanted);
     }
     if release.phase != Phase::Proposing {
         return Some(Event::Missed);
@@ -157,6 +171,8 @@ fn settle(
     }
     let Some(event) = event(view, &pending.release, standing, answer) else {
         let obstacle = answer.and_then(|answer| answer.proposal.as_ref()).map(|it| waiting(view, record, &pending, it));
+        let fault = answer.and_then(|answer| answer.host_fault.as_ref());
+        let obstacle = obstacle.or(fault.map(|why| Obstacle::Write((GitFailed, foreign(why)))));
         let is_proposed = pending.release.phase == Phase::Proposing;
         let link = pending.release.link.clone().filter(|_| is_proposed);
         record.pending = Some(pending);
@@ -186,7 +202,7 @@ fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
         release.link = Some(proposal.request.url.clone());
         release.is_amended = forms::of(view).follows_git() && proposal.is_amended(pending.head.as_deref());
         release.is_draft = view.target.auto_merge && proposal.request.is_draft;
-    } else {
+    } else if answer.host_fault.is_none() {
         release.link = Some(release::link_to(view, &answer.head));
     }
 }

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::ReleaseCheck;
 use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
 use crate::observe::argocd::{
-    cannot_compare, has_compared_its_spec, has_resource, health_word, is_retrying, operation, out_of_sync, phase,
-    result, sources, syncs_by_itself, title,
+    cannot_compare, failed_hydration, has_compared_its_spec, has_resource, health_word, is_retrying, operation,
+    out_of_sync, phase, result, sources, syncs_by_itself, title,
 };
 use crate::observe::kinds::Body;
 use crate::observe::{Observed, Sight, cause, items, text};
@@ -59,6 +59,12 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
     let is_ours = is_our_sync(check, object, application);
     let is_unread = object.synced_revision(check.target).is_some_and(|commit| !check.has_read(commit));
     let is_running = ["Running", "Terminating"].contains(&phase(application));
+    if let Some(hydration) =
+        failed_hydration(application).filter(|_| !is_ours && check.has_fetched(object) != Some(true))
+    {
+        let is_suspect = check.has_values(text(&hydration["drySHA"]));
+        return Some((if is_suspect { Applied } else { Old }, format!("cannot be hydrated{}", cause(hydration))));
+    }
     Some(match phase(application) {
         "Failed" | "Error" if is_ours => (Failed, format!("has failed to sync{}", failure(application))),
         // After a restart, git has yet to be read at that commit. The failure may well be this release's.
@@ -68,6 +74,10 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
         // Argo CD has no field for this.
         _ if is_running && text(&operation["message"]).contains("blocked by sync window") => {
             (Waiting, "waits until its sync window opens".into())
+        }
+        // Argo CD prunes before it applies, so the workloads may not have the release yet.
+        _ if is_running && text(&operation["message"]).contains("pruning confirmation") => {
+            (Old, format!("waits until a person confirms what it prunes, as with `argocd app confirm-deletion {name}`"))
         }
         _ if is_ours && is_retrying(application) => {
             (Failing(check.now), format!("keeps failing to sync{}", failure(application)))

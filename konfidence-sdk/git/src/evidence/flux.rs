@@ -29,12 +29,12 @@ fn common(object: &Body) -> Option<(State, String)> {
     })
 }
 
-/// Returns whether the spec of a HelmRelease has the value that `values` has for `field`.
-fn has(release: &Body, field: &GitField, values: &Values) -> bool {
+/// Returns whether the spec of an object has the value that `values` has for `field`.
+pub(super) fn has(release: &Body, field: &GitField, values: &Values) -> bool {
     fields::value_in_spec(field, &release.spec).is_some_and(|value| values.get(&fields::key(field)) == Some(&value))
 }
 
-/// Returns whether the spec of a HelmRelease still has a value that the release replaces, and no new one.
+/// Returns whether the spec of an object still has a value that the release replaces, and no new one.
 fn has_replaced_value(check: &ReleaseCheck<'_>, release: &Body) -> bool {
     let Release { replaced, values, .. } = check.release;
     let changed = fields::differing(&check.target.fields, replaced, values);
@@ -88,7 +88,13 @@ pub(super) fn kustomization(check: &ReleaseCheck<'_>, object: &Observed, kustomi
     if let Some(state) = common(kustomization) {
         return state;
     }
-    let has_fetched = check.has_fetched(object);
+    if has_replaced_value(check, kustomization) && !check.has_run() {
+        return (Old, "has yet to get the new version from the Kustomization that applies it".into());
+    }
+    // One that has the version in its own spec may read any repository.
+    let mut changed = check.changed().flat_map(|component| &component.fields);
+    let has_value = changed.any(|field| has(kustomization, field, &check.release.values));
+    let has_fetched = if has_value { Some(true) } else { check.has_fetched(object) };
     if has_fetched == Some(false) && !check.has_run() {
         return (Old, "has yet to fetch the commit, which Flux does at the interval of its GitRepository".into());
     }

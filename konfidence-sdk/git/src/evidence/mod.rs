@@ -31,6 +31,7 @@ use images::Component;
 use jiff::Timestamp;
 use konfidence_types::git::GitTarget;
 
+use crate::exchange::Revisions;
 use crate::fields::{self, Values};
 use crate::observe::{Kind, Neighbours, Observed, in_cluster};
 use crate::record::{Before, Phase, Release};
@@ -70,11 +71,13 @@ pub(crate) struct Row {
     pub(crate) component: Option<String>,
     /// A sentence. For a wait, it says what ends that.
     pub(crate) text: String,
+    /// A sentence about a pod that is slow to become ready. An applier only says that it waits.
+    pub(crate) slow_pod: Option<String>,
 }
 
 impl Row {
     fn applier(state: State, subject: impl std::fmt::Display, predicate: &str) -> Self {
-        Self { state, source: Source::Applier, component: None, text: format!("{subject} {predicate}") }
+        Self { state, source: Source::Applier, component: None, text: format!("{subject} {predicate}"), slow_pod: None }
     }
 
     fn workload(state: State, subject: impl std::fmt::Display, predicate: &str) -> Self {
@@ -92,7 +95,7 @@ pub(crate) struct ReleaseCheck<'a> {
     release: &'a Release,
     components: Vec<Component<'a>>,
     /// The values at the revisions that the appliers report. `None`: git does not answer.
-    revisions: Option<&'a BTreeMap<String, Values>>,
+    revisions: Option<&'a Revisions>,
     now: Timestamp,
 }
 
@@ -109,7 +112,7 @@ impl<'a> ReleaseCheck<'a> {
         target: &'a GitTarget,
         release: &'a Release,
         charts: &BTreeSet<String>,
-        revisions: Option<&'a BTreeMap<String, Values>>,
+        revisions: Option<&'a Revisions>,
         now: Timestamp,
     ) -> Self {
         Self { target, release, components: Component::all(target, release, charts), revisions, now }
@@ -192,9 +195,9 @@ impl<'a> ReleaseCheck<'a> {
 
     /// Returns whether `commit` is known to have the release's values.
     fn has_values(&self, commit: &str) -> bool {
-        let agree = |values| fields::differing(&self.target.fields, values, &self.release.values).is_empty();
+        let agree = |values: &Values| fields::differing(&self.target.fields, values, &self.release.values).is_empty();
         self.release.commit.as_deref() == Some(commit)
-            || self.revisions.and_then(|all| all.get(commit)).is_some_and(agree)
+            || self.revisions.and_then(|all| all.get(commit)?.as_ref()).is_some_and(agree)
     }
 
     /// Returns whether the object has fetched the release's values. `None`: it does not read our branch.
@@ -202,7 +205,9 @@ impl<'a> ReleaseCheck<'a> {
         if self.release.fetched_by.contains(&object.name.to_string()) {
             return Some(true);
         }
-        Some(self.has_values(object.revision(self.target)?))
+        // Flux names the branch of a revision, and not its repository.
+        let is_in_repository = |commit: &&str| !matches!(self.revisions.and_then(|all| all.get(*commit)), Some(None));
+        Some(self.has_values(object.revision(self.target).filter(is_in_repository)?))
     }
 }
 
@@ -211,7 +216,7 @@ pub(crate) fn judge(
     target: &GitTarget,
     release: &mut Release,
     charts: &BTreeSet<String>,
-    revisions: Option<&BTreeMap<String, Values>>,
+    revisions: Option<&Revisions>,
     observed: &[Observed],
     now: Timestamp,
 ) -> (Row, Vec<Row>) {
@@ -268,11 +273,17 @@ pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
     let is_shown = |name: &&String| {
         release.seen_in.contains_key(*name) || rows.iter().any(|row| row.component.as_ref() == Some(name))
     };
-    let unknown = |text| Row { state: State::Unknown, source: Source::Workload, component: None, text };
+    let unknown = |text| Row { state: State::Unknown, source: Source::Workload, component: None, text, slow_pod: None };
     let unseen = release.required.iter().filter(|name| !has_run && !is_shown(name)).map(|name| {
         unknown(format!("no workload uses {name}; correct its field's `image`, or observe the object that deploys it"))
     });
-    let worst = rows.iter().filter(counts).cloned().chain(unseen).max_by_key(rank);
+    let mut worst = rows.iter().filter(counts).cloned().chain(unseen).max_by_key(rank);
+    if let Some(applier) = worst.as_mut().filter(|row| row.source == Source::Applier && row.state >= State::Applied)
+        && let Some(slow_pod) = rows.iter().find_map(|row| row.slow_pod.as_ref())
+    {
+        // It comes first, because the applier's own message may be so long that the end is cut off.
+        applier.text = format!("{slow_pod}, and {}", applier.text);
+    }
     worst.unwrap_or_else(|| match rows.first() {
         Some(row) => Row { state: State::Running, ..row.clone() },
         None => unknown("nothing is observed".into()),

@@ -86,7 +86,7 @@ fn rollout(check: &ReleaseCheck<'_>, workload: &Workload, is_ours: bool) -> Opti
     // Every pod is slow for a moment.
     let is_slow = check.release.timers.working_since.is_some_and(|since| after(since, SLOW) <= check.now);
     let mut delayed = workload.pods.iter().filter(|_| is_slow);
-    let delayed = delayed.find_map(|pod| Some(format!(", and its pod {} {}", pod.name, pod.delay.as_ref()?)));
+    let delayed = delayed.find_map(|pod| Some(format!("{} {}", pod.name, pod.delay.as_ref()?)));
     let (state, text) = match &workload.progress {
         Progress::Untouched(text) if check.has_changed(workload) => (Waiting, &**text),
         Progress::Done | Progress::Untouched(_) => (Running, "is rolled out"),
@@ -99,9 +99,9 @@ fn rollout(check: &ReleaseCheck<'_>, workload: &Workload, is_ours: bool) -> Opti
         Progress::Rolling(text) if check.has_run() => (Applied, &**text),
         Progress::Paused(text) | Progress::Rolling(text) => (Waiting, &**text),
     };
-    Some(Row::workload(
-        state,
-        &workload.name,
-        &format!("{text}{}", delayed.filter(|_| state != Running).unwrap_or_default()),
-    ))
+    let Some(pod) = delayed.filter(|_| state != Running) else {
+        return Some(Row::workload(state, &workload.name, text));
+    };
+    let row = Row::workload(state, &workload.name, &format!("{text}, and its pod {pod}"));
+    Some(Row { slow_pod: Some(format!("in {}, the pod {pod}", workload.name)), ..row })
 }

@@ -175,7 +175,8 @@ fn kustomization(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &O
         let revision = text(&body.status["lastAppliedRevision"]);
         return is_same_chart_version(revision, &component.version.tag).then(|| applied(object, component));
     }
-    if object.sight == Sight::Pods || check.has_fetched(object) != Some(true) {
+    let has_value = component.fields.iter().any(|field| flux::has(body, field, &check.release.values));
+    if object.sight == Sight::Pods || !(has_value || check.has_fetched(object) == Some(true)) {
         return None;
     }
     let checks_health = body.spec["wait"] == true || !items(&body.spec["healthChecks"]).is_empty();

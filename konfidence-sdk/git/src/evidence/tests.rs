@@ -16,6 +16,7 @@ fn verdict_of(phase: Phase, rows: &[(Source, State)]) -> State {
         source: *source,
         component: (index == 0 && *source == Workload).then(|| "web".into()),
         text: String::new(),
+        slow_pod: None,
     };
     let release = Release { phase, required: ["web".into()].into(), ..Release::default() };
     verdict(&rows.iter().enumerate().map(row).collect::<Vec<_>>(), &release).state
@@ -41,5 +42,14 @@ fn v15_v20_the_verdict_before_and_after_a_release_has_run() {
     ];
     for (rows, before, after) in table {
         assert_eq!([verdict_of(Phase::Syncing, rows), verdict_of(Phase::Running, rows)], [before, after], "{rows:?}");
+    }
+}
+
+#[test]
+fn v20_an_applier_that_waits_or_fails_names_the_slow_pod() {
+    let pod = Row { slow_pod: Some("web-1 is Pending".into()), ..Row::workload(Applied, "Deployment", "has 0 of 1") };
+    for state in [Applied, FAILING, Failed] {
+        let rows = [pod.clone(), Row::applier(state, "HelmRelease", "waits")];
+        assert_eq!(verdict(&rows, &Release::default()).text, "web-1 is Pending, and HelmRelease waits");
     }
 }

@@ -1,19 +1,25 @@
 //! The requests to the repository that a record calls for. They run in the background, and are safe to repeat.
 
 mod history;
+mod inputs;
+mod merging;
 mod origin;
 mod proposal;
+mod turns;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use history::{Branch, Readings};
+pub(crate) use inputs::is_read;
+use jiff::Timestamp;
 use konfidence_sdk_core::internal::eligibility::{Candidate, Histories};
 use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_types::git::GitTarget;
 pub(crate) use origin::Origin;
 pub(crate) use proposal::{Proposal, is_open};
+pub(crate) use turns::Turns;
 
 use crate::fault::Fault;
 use crate::fields::{self, Values};
@@ -21,6 +27,9 @@ use crate::record::{Baseline, Pending, Phase};
 use crate::{Commit, Files, Git, GitError, LoggedCommit, Remote};
 
 const AUTHOR: &str = "Konfidence <noreply@konfidence.cloud>";
+
+/// The values at the commits that appliers report. `None`: the repository has no such commit, so its applier reads another one.
+pub(crate) type Revisions = BTreeMap<String, Option<Values>>;
 
 /// What an [`Answer`] is valid for.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,6 +54,8 @@ pub struct Exchange {
     pub(crate) revisions: BTreeSet<String>,
     /// While a release fails: the commit after which the history is read.
     pub(crate) history_since: Option<String>,
+    /// With that: the files and folders that the appliers name.
+    pub(crate) applied_paths: BTreeSet<String>,
     /// What the cluster shows as this run begins, while a release is pending.
     pub(crate) baseline: Option<Baseline>,
     /// A commit with the recorded values, and those. The commit that has changed them is looked for.
@@ -59,6 +70,8 @@ pub struct Exchange {
     pub(crate) depends_on: Vec<String>,
     /// Zero for a new question. A repetition may use the head that another stage has fetched.
     pub(crate) max_age: Duration,
+    /// When it was decided on.
+    pub(crate) now: Timestamp,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -66,12 +79,16 @@ pub(crate) struct Answer {
     pub(crate) head: String,
     pub(crate) values: Values,
     /// The values at those of the revisions that could be read.
-    pub(crate) earlier: BTreeMap<String, Values>,
+    pub(crate) earlier: Revisions,
     /// The commits up to the head, if they were asked for. It is empty if they cannot be read.
     pub(crate) history: Option<Vec<LoggedCommit>>,
+    /// With those: the applied paths, and the bases and charts to which they refer.
+    pub(crate) inputs: BTreeSet<String>,
     /// The exchange's baseline, if the branch is known not to have had the pending values when that was taken (V14).
     pub(crate) baseline: Option<Baseline>,
     pub(crate) proposal: Option<Proposal>,
+    /// Why the pending pull request could not be read, opened or closed. The branch has been read all the same (V52).
+    pub(crate) host_fault: Option<String>,
     /// The commit of another writer that has set the values, if that was found.
     pub(crate) origin: Option<Origin>,
     pub(crate) readings: Readings,
@@ -87,7 +104,7 @@ pub(crate) struct Answer {
 
 impl Exchange {
     /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
-    pub(crate) async fn run(self, git: Arc<dyn Git>) -> Result<Arc<Answer>, Fault> {
+    pub(crate) async fn run(self, git: Arc<dyn Git>, turns: Arc<Turns>) -> Result<Arc<Answer>, Fault> {
         let git = &*git;
         let Question { remote, target, pending, .. } = &self.question;
         let mut answer = Answer::default();
@@ -95,7 +112,11 @@ impl Exchange {
         answer.proposal = self.resting_proposal().cloned();
         let acting = pending.as_ref().filter(|_| answer.proposal.is_none());
         if let Some(pending) = acting {
-            (pushed, answer.proposal) = self.act(git, pending).await?;
+            match self.act(git, &turns, pending).await {
+                Ok(acted) => (pushed, answer.proposal) = acted,
+                Err(why) if matches!(pending.release.phase, Phase::Pushing | Phase::Fencing) => return Err(why.into()),
+                Err(why) => answer.host_fault = Some(why.to_string()),
+            }
         }
         let max_age = match acting.map(|pending| &pending.release.phase) {
             // The push has lost its race, and so has just shown the head.
@@ -127,14 +148,24 @@ impl Exchange {
                 !has_arrived && may_have_arrived && self.has_passed_through(git, pending, &answer.head).await;
         }
         answer.readings = self.read_histories(git, &answer.head).await;
+        if let Some(origin) = answer.origin.as_mut().filter(|origin| origin.merged_by.is_none()) {
+            origin.merged_by = self.merged_by(git, &answer.readings).await;
+        }
         for revision in &self.revisions {
-            answer.earlier.extend(self.values(git, revision).await.map(|values| (revision.clone(), values)));
+            match self.values(git, revision).await {
+                Ok(values) => _ = answer.earlier.insert(revision.clone(), Some(values)),
+                Err(Fault::Git(GitError::Refused(_))) => _ = answer.earlier.insert(revision.clone(), None),
+                Err(_) => {}
+            }
         }
         if let Some(since) = &self.history_since {
-            answer.history = match self.last.as_ref().filter(|last| last.head == answer.head && last.history.is_some())
-            {
-                Some(last) => last.history.clone(),
-                None => Some(git.log(remote, since, &answer.head).await.unwrap_or_default()),
+            let last = self.last.as_ref().filter(|last| last.head == answer.head && last.history.is_some());
+            (answer.history, answer.inputs) = match last {
+                Some(last) => (last.history.clone(), last.inputs.clone()),
+                None => (
+                    Some(git.log(remote, since, &answer.head).await.unwrap_or_default()),
+                    inputs::follow(git, remote, &answer.head, &self.applied_paths).await,
+                ),
             };
         }
         Ok(Arc::new(answer))
@@ -149,7 +180,12 @@ impl Exchange {
     }
 
     /// Returns the commit that it has pushed to the branch, or the pull request.
-    async fn act(&self, git: &dyn Git, pending: &Pending) -> Result<(Option<String>, Option<Proposal>), GitError> {
+    async fn act(
+        &self,
+        git: &dyn Git,
+        turns: &Turns,
+        pending: &Pending,
+    ) -> Result<(Option<String>, Option<Proposal>), GitError> {
         Ok(match pending.release.phase {
             Phase::Pushing => (self.push(git, pending).await?, None),
             Phase::Fencing => match self.push(git, pending).await {
@@ -157,7 +193,7 @@ impl Exchange {
                 Err(GitError::Rejected(_)) => (None, None),
                 pushed => (pushed?, None),
             },
-            Phase::Proposing => (None, Some(self.propose(git, pending).await?)),
+            Phase::Proposing => (None, Some(self.propose(git, turns, pending).await?)),
             _ => (None, self.withdraw(git, pending).await?),
         })
     }

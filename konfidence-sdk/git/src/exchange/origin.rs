@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{Answer, Exchange, Question};
+use super::{Answer, Exchange, Question, Readings};
+use crate::load::source::named_by;
 use crate::{Git, LoggedCommit, fields};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -12,6 +13,8 @@ pub(crate) struct Origin {
     pub(crate) log: Vec<LoggedCommit>,
     /// The files of the fields in which more than a version has changed. `None`: they could not be compared.
     pub(crate) edited: Option<Vec<String>>,
+    /// The account that has merged its pull request.
+    pub(crate) merged_by: Option<String>,
 }
 
 impl Exchange {
@@ -31,7 +34,17 @@ impl Exchange {
                 origin = Some(commit.clone());
             }
         }
-        Some(Origin { commit: origin?, log, edited: self.edited_files(git, since, answer).await })
+        Some(Origin { commit: origin?, log, edited: self.edited_files(git, since, answer).await, merged_by: None })
+    }
+
+    /// Asks the host who has merged another writer's versions into a later stage of an app (V54).
+    pub(super) async fn merged_by(&self, git: &dyn Git, readings: &Readings) -> Option<String> {
+        let Question { remote, target, .. } = &self.question;
+        let is_adopted = target.app.is_some() && named_by(target).is_some();
+        // The history has the commit on the branch itself, which is the merge and not the commit that was merged.
+        let reading =
+            readings.own.as_ref().filter(|_| is_adopted && (target.pull_request || target.gate_all_pull_requests))?;
+        git.merged_by(remote, &reading.history.commit).await.ok()?
     }
 
     async fn edited_files(&self, git: &dyn Git, since: &str, answer: &Answer) -> Option<Vec<String>> {
@@ -103,6 +116,7 @@ mod tests {
             },
             revisions: BTreeSet::new(),
             history_since: None,
+            applied_paths: BTreeSet::new(),
             baseline: None,
             known: None,
             recorded: Histories::default(),
@@ -110,12 +124,13 @@ mod tests {
             depends_on: Vec::new(),
             last: None,
             max_age: Duration::ZERO,
+            now: jiff::Timestamp::UNIX_EPOCH,
         };
         git.commit("main", "dev.yaml", "tag: v1");
-        exchange.last = Some(block_on(exchange.clone().run(Arc::new(git.clone()))).unwrap());
+        exchange.last = Some(block_on(exchange.clone().run(Arc::new(git.clone()), Arc::default())).unwrap());
         let of_bot = git.commit("main", "dev.yaml", "tag: v2");
         git.commit("main", "README.md", "a later commit");
-        let answer = block_on(exchange.run(Arc::new(git))).unwrap();
+        let answer = block_on(exchange.run(Arc::new(git), Arc::default())).unwrap();
         assert_eq!(answer.origin.as_ref().map(|origin| &origin.commit.id), Some(&of_bot));
     }
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use konfidence_sdk_core::internal::eligibility::{Histories, objections};
 
-use super::{Exchange, Question};
+use super::{Exchange, Turns};
 use crate::record::Pending;
-use crate::{Git, GitError, PullRequest, PullRequestState, fields};
+use crate::{GatesStatus, Git, GitError, PullRequest, PullRequestState, fields};
 
 /// A pull request, and what is known about its head.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,30 +17,20 @@ pub(crate) struct Proposal {
     /// The commit that this run has pushed to its branch.
     pub(crate) pushed: Option<String>,
     /// `None`: that was not looked at.
-    content: Option<Content>,
+    pub(super) content: Option<Content>,
     /// The status that its head is known to have.
-    shown: Option<Status>,
+    shown: Option<GatesStatus>,
+    /// Whether the host can lose that status while the head stays.
+    may_lose_status: bool,
+    /// Whether our other pull requests wait for this one (V51).
+    pub(crate) has_turn: bool,
     /// What a person should know while it waits.
     pub(crate) remark: Option<String>,
 }
 
-#[cfg(test)]
-impl Proposal {
-    pub(crate) fn of(request: PullRequest) -> Self {
-        Self { request, is_deleted: false, pushed: None, content: None, shown: None, remark: None }
-    }
-}
-
-/// The status `konfidence/gates`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Status {
-    Open,
-    Closed { reason: String },
-}
-
 /// What the head of a pull request would bring to the branch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Content {
+pub(super) enum Content {
     /// The release, and nothing else. The branch may have been merged into it, or it was rebased.
     Release,
     /// The release, and changes by another writer.
@@ -62,8 +52,9 @@ impl Proposal {
         self.content.map_or(has_moved, |content| content != Content::Release)
     }
 
-    fn new(request: PullRequest) -> Self {
-        Self { request, is_deleted: false, pushed: None, content: None, shown: None, remark: None }
+    pub(crate) fn new(request: PullRequest) -> Self {
+        let (is_deleted, pushed, content, shown, may_lose_status, has_turn, remark) = Default::default();
+        Self { request, is_deleted, pushed, content, shown, may_lose_status, has_turn, remark }
     }
 }
 
@@ -83,7 +74,8 @@ impl Exchange {
             is_resting && {
                 let status = self.status(proposal.content, &self.known_histories());
                 // A token may lack the permission for statuses, which matters only while the gates are closed.
-                proposal.shown.as_ref().map_or(status == Status::Open, |shown| *shown == status)
+                proposal.shown.as_ref().map_or(status.is_open, |shown| *shown == status)
+                    && (status.is_open || !proposal.may_lose_status)
             }
         })
     }
@@ -92,33 +84,44 @@ impl Exchange {
         self.last.as_ref().map_or(self.recorded.clone(), |last| last.readings.over(self.recorded.clone()))
     }
 
-    fn status(&self, content: Option<Content>, histories: &Histories) -> Status {
+    pub(super) fn status(&self, content: Option<Content>, histories: &Histories) -> GatesStatus {
         if content == Some(Content::OtherVersions) {
-            return Status::Closed { reason: "another writer has pushed other versions to it".into() };
+            return GatesStatus::closed("another writer has pushed other versions to it");
         }
         let Some(candidate) = &self.question.candidate else {
-            return Status::Closed { reason: "its version has not been checked".into() };
+            return GatesStatus::closed("its version has not been checked");
         };
         let first = objections(candidate, histories).into_iter().next();
-        first.map_or(Status::Open, |objection| Status::Closed { reason: objection.text })
+        first.map_or(GatesStatus::open("The gates are open"), |objection| GatesStatus::closed(objection.text))
+    }
+
+    /// Returns `request` with what the last run has learnt about the same head.
+    fn recalled(&self, request: PullRequest) -> Proposal {
+        let last = self.last.as_ref().and_then(|last| last.proposal.as_ref());
+        let known = last.filter(|last| last.request.number == request.number && last.request.head == request.head);
+        let (content, shown) = known.map(|last| (last.content, last.shown.clone())).unwrap_or_default();
+        Proposal { content, shown, ..Proposal::new(request) }
     }
 
     /// Closes the pull request, if there is one.
     pub(super) async fn withdraw(&self, git: &dyn Git, pending: &Pending) -> Result<Option<Proposal>, GitError> {
         let remote = &self.question.remote;
         let request = git.pull_request(remote, &pending.branch, pending.number).await?;
-        if let Some(request) = request.as_ref().filter(|request| is_open(request)) {
-            git.close(remote, request.number).await?;
-            if self.question.target.app.is_some() && pending.head.as_ref() != Some(&request.head) {
+        let proposal = request.map(|request| self.recalled(request));
+        if let Some(open) = proposal.as_ref().filter(|proposal| is_open(&proposal.request)) {
+            git.close(remote, open.request.number).await?;
+            if self.question.target.app.is_some()
+                && (pending.head.is_none() || open.is_amended(pending.head.as_deref()))
+            {
                 // A token that may not comment must not hold up a revert.
-                _ = git.comment(remote, request.number, CLOSING).await;
+                _ = git.comment(remote, open.request.number, CLOSING).await;
             }
         }
-        Ok(request.map(Proposal::new))
+        Ok(proposal)
     }
 
     /// Opens the pull request, or brings its status up to date and merges it if that is allowed.
-    pub(super) async fn propose(&self, git: &dyn Git, pending: &Pending) -> Result<Proposal, GitError> {
+    pub(super) async fn propose(&self, git: &dyn Git, turns: &Turns, pending: &Pending) -> Result<Proposal, GitError> {
         let remote = &self.question.remote;
         let mut request = match (git.pull_request(remote, &pending.branch, pending.number).await?, pending.number) {
             (Some(request), _) => request,
@@ -138,7 +141,7 @@ impl Exchange {
             }
         };
         if !is_open(&request) {
-            return Ok(Proposal::new(request));
+            return Ok(self.recalled(request));
         }
         // Gitea also calls a pull request unmergeable while it is checking that. Without a change of our files there is no conflict.
         if request.state == PullRequestState::Conflicting {
@@ -147,20 +150,27 @@ impl Exchange {
                 request.state = PullRequestState::Open;
             }
         }
-        let known =
-            self.last.as_ref().and_then(|last| last.proposal.as_ref()).filter(|last| last.request.head == request.head);
-        let content = match known.and_then(|last| last.content) {
-            Some(content) => content,
-            None => self.content(git, pending, &request.head).await?,
-        };
-        let mut proposal = Proposal {
-            content: Some(content),
-            shown: known.and_then(|last| last.shown.clone()),
-            ..Proposal::new(request)
-        };
-        self.show_gates(git, &mut proposal).await?;
-        if proposal.remark.is_none() && self.question.target.auto_merge {
-            proposal.remark = self.merge(git, pending, &proposal.request, content).await;
+        let mut proposal = Proposal { may_lose_status: git.loses_statuses(remote), ..self.recalled(request) };
+        if proposal.content.is_none() {
+            proposal.content = Some(self.content(git, pending, &proposal.request.head).await?);
+        }
+        let (status, failure) = self.show_gates(git, &mut proposal).await?;
+        if status.is_open && self.question.target.auto_merge {
+            self.merge(git, turns, pending, &mut proposal).await;
+        } else if !status.is_open {
+            let has_other_versions = proposal.content == Some(Content::OtherVersions);
+            let advice = if has_other_versions { "undo that or close it" } else { "do not merge it yet" };
+            proposal.remark = Some(format!("{}, so {advice}", status.description));
+        }
+        // Without its status, a host that requires that never allows the merge. So this cause comes first.
+        if let Some(why) = failure {
+            let failure = format!("the host could not be told of its gates: {why}");
+            let parts = if status.is_open {
+                [Some(failure), proposal.remark.take()]
+            } else {
+                [proposal.remark.take(), Some(failure)]
+            };
+            proposal.remark = Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "));
         }
         Ok(proposal)
     }
@@ -169,19 +179,18 @@ impl Exchange {
         if pending.head.as_deref() == Some(head) {
             return Ok(Content::Release);
         }
-        let Question { remote, target, .. } = &self.question;
+        let target = &self.question.target;
         let files = self.files(git, head).await?;
         let values = fields::read_target(target, &files).map(|(values, _)| values);
         if !values.is_ok_and(|values| fields::differing(&target.fields, &values, &pending.release.values).is_empty()) {
             return Ok(Content::OtherVersions);
         }
-        let base = git.head(remote, Duration::ZERO).await?;
-        let commits = match git.log(remote, &base, head).await {
-            Err(GitError::Refused(_)) => return Ok(Content::More),
-            commits => commits?,
+        let (bases, changed) = match self.difference(git, pending, head).await {
+            Err(GitError::Refused(_) | GitError::Rejected(_)) => return Ok(Content::More),
+            found => found?,
         };
-        let has_other_files = commits.iter().flat_map(|commit| &commit.files).any(|file| !files.contains_key(file));
-        for parent in [&pending.parent, &base].into_iter().filter(|_| !has_other_files) {
+        let has_other_files = changed.iter().any(|file| !files.contains_key(file));
+        for parent in bases.iter().filter(|_| !has_other_files) {
             let mut expected = self.files(git, parent).await?;
             expected.extend(fields::write(&target.fields, &expected, &pending.release.values).unwrap_or_default());
             if expected == files {
@@ -191,54 +200,42 @@ impl Exchange {
         Ok(Content::More)
     }
 
-    /// Gives the head its status. If the host refuses that, the next run repeats it, because a token may lack that permission.
-    async fn show_gates(&self, git: &dyn Git, proposal: &mut Proposal) -> Result<(), GitError> {
+    /// Returns the commits of the branch on which `head` may be based, and the files that it changes.
+    async fn difference(
+        &self,
+        git: &dyn Git,
+        pending: &Pending,
+        head: &str,
+    ) -> Result<(Vec<String>, Vec<String>), GitError> {
+        let remote = &self.question.remote;
+        if let Some(changes) = git.changes(remote, head, &[]).await? {
+            return Ok((vec![changes.base], changes.files));
+        }
+        let base = git.head(remote, Duration::ZERO).await?;
+        let files = git.log(remote, &base, head).await?.into_iter().flat_map(|commit| commit.files).collect();
+        Ok((vec![pending.parent.clone(), base], files))
+    }
+
+    /// Gives the head its status, and returns that with the host's failure to take it. The next run repeats a failed write.
+    async fn show_gates(
+        &self,
+        git: &dyn Git,
+        proposal: &mut Proposal,
+    ) -> Result<(GatesStatus, Option<GitError>), GitError> {
         let remote = &self.question.remote;
         let mut status = self.status(proposal.content, &self.known_histories());
-        if status == Status::Open && proposal.shown != Some(Status::Open) {
+        if status.is_open && proposal.shown.as_ref() != Some(&status) {
             let head = git.head(remote, self.max_age).await?;
             status = self.status(proposal.content, &self.newest_histories(git, &head).await);
         }
         let mut failure = None;
-        if proposal.shown.as_ref() != Some(&status) {
-            let head = &proposal.request.head;
-            let shown = match &status {
-                Status::Open => git.show_gates(remote, head, true).await,
-                Status::Closed { reason } => git.show_closed_gates(remote, head, reason).await,
-            };
-            failure = shown.err();
+        if proposal.shown.as_ref() != Some(&status) || (proposal.may_lose_status && !status.is_open) {
+            failure = git.show_status(remote, &proposal.request, &status).await.err();
             proposal.shown = failure.is_none().then(|| status.clone());
         }
-        let Status::Closed { reason } = status else { return Ok(()) };
-        let failure = git.cancel_auto_merge(remote, &proposal.request).await.err().or(failure);
-        let has_other_versions = proposal.content == Some(Content::OtherVersions);
-        let cause = format!(
-            "{reason}, so {}",
-            if has_other_versions { "undo that or close it" } else { "do not merge it yet" }
-        );
-        proposal.remark =
-            Some(failure.map_or(cause.clone(), |why| format!("{cause}; the host could not be told: {why}")));
-        Ok(())
-    }
-
-    /// Asks for the merge, and returns why that has not happened.
-    async fn merge(&self, git: &dyn Git, pending: &Pending, request: &PullRequest, content: Content) -> Option<String> {
-        let Question { remote, target, .. } = &self.question;
-        if request.is_draft {
-            return Some("it is a draft, and is merged once it is marked as ready".into());
+        if !status.is_open {
+            failure = failure.or(git.cancel_auto_merge(remote, &proposal.request).await.err());
         }
-        if content != Content::Release {
-            return Some("another writer has pushed to it, so merge it by hand".into());
-        }
-        // A merge after a person's edit would mix versions that no gate has seen. The next decision closes it.
-        let head = git.head(remote, Duration::ZERO).await.ok()?;
-        let values = self.values(git, &head).await.ok()?;
-        if request.state != PullRequestState::Open
-            || !fields::differing(&target.fields, &values, &pending.release.replaced).is_empty()
-            || self.status(Some(content), &self.newest_histories(git, &head).await) != Status::Open
-        {
-            return None;
-        }
-        git.auto_merge(remote, request).await.err().map(|why| format!("it is merged once the host allows that: {why}"))
+        Ok((status, failure))
     }
 }

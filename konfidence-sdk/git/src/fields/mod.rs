@@ -124,13 +124,15 @@ pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: b
     Ok((values, has_updater))
 }
 
+/// Returns the value of one field, if it can be found.
+pub(crate) fn value_in(field: &GitField, files: &Files) -> Option<String> {
+    let text = text_of(field, files).ok()?;
+    Some(text[locate(field, text).ok()?.span].to_owned())
+}
+
 /// Returns the versions in an earlier revision of the files. A component that cannot be read there is left out.
 pub(crate) fn versions_in(fields: &[GitField], files: &Files) -> Versions {
-    let values = fields.iter().filter_map(|field| {
-        let text = text_of(field, files).ok()?;
-        Some((key(field), text[locate(field, text).ok()?.span].to_owned()))
-    });
-    let values: Values = values.collect();
+    let values: Values = fields.iter().filter_map(|field| Some((key(field), value_in(field, files)?))).collect();
     let names = fields.iter().map(|field| &field.component);
     let is_whole = |name: &&String| fields.iter().all(|it| it.component != **name || values.contains_key(&key(it)));
     names.filter(is_whole).filter_map(|name| Some((name.clone(), version_of(fields, name, &values)?))).collect()

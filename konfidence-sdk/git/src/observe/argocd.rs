@@ -7,26 +7,64 @@ use super::kinds::Body;
 use super::workloads::WorkloadName;
 use super::{items, text};
 use crate::access::identity;
+use crate::glob::resolve;
 use crate::record::{Before, Health};
 
-/// Returns the sources of a spec, of what was compared, or of a sync's result.
+/// Returns the sources of a spec, of what was compared, or of a sync's result. That of a hydrator is the one that it renders.
 pub(crate) fn sources(parent: &Value) -> &[Value] {
-    Some(items(&parent["sources"]))
-        .filter(|sources| !sources.is_empty())
-        .unwrap_or(std::slice::from_ref(&parent["source"]))
+    let only = parent["sourceHydrator"].get("drySource").unwrap_or(&parent["source"]);
+    let several = items(&parent["sources"]);
+    if several.is_empty() || parent["sourceHydrator"].is_object() { std::slice::from_ref(only) } else { several }
+}
+
+/// Returns whether Argo CD renders the Application's source into another branch, and syncs that.
+pub(crate) fn has_hydrator(application: &Body) -> bool {
+    application.spec["sourceHydrator"].is_object()
+}
+
+/// Returns the hydration that has failed, if the last one has.
+pub(crate) fn failed_hydration(application: &Body) -> Option<&Value> {
+    Some(&application.status["sourceHydrator"]["currentOperation"])
+        .filter(|it| has_hydrator(application) && it["phase"] == "Failed")
+}
+
+fn is_in_repository(source: &Value, target: &GitTarget) -> bool {
+    identity(text(&source["repoURL"])) == identity(&target.url)
 }
 
 /// Returns the revision in `parent` of the source that follows our branch.
-pub(super) fn revision<'a>(application: &Body, parent: &'a Value, target: &GitTarget) -> Option<&'a str> {
+pub(super) fn revision<'a>(application: &'a Body, parent: &'a Value, target: &GitTarget) -> Option<&'a str> {
     let following = |branches: &[&str]| {
         sources(&application.spec).iter().position(|source| {
             let branch = text(&source["targetRevision"]).trim_start_matches("refs/heads/");
-            identity(text(&source["repoURL"])) == identity(&target.url) && branches.contains(&branch)
+            is_in_repository(source, target) && branches.contains(&branch)
         })
     };
     // `HEAD` is our branch only if no source names that. A chart at `HEAD` may get its values from another branch.
     let index = following(&[&target.branch]).or_else(|| following(&["", "HEAD"]))?;
-    Some(text(parent["revisions"].get(index).unwrap_or(&parent["revision"])))
+    let revision = text(parent["revisions"].get(index).unwrap_or(&parent["revision"]));
+    if !has_hydrator(application) {
+        return Some(revision);
+    }
+    // Of any other rendered commit, such as the merge of one, it is not known what it was rendered from. The images then decide.
+    let hydration = &application.status["sourceHydrator"]["lastSuccessfulOperation"];
+    hydration["drySHA"].as_str().filter(|_| !revision.is_empty() && hydration["hydratedSHA"] == revision)
+}
+
+/// Returns the folders and the files of values that the Application names in our repository.
+pub(crate) fn paths(application: &Body, target: &GitTarget) -> Vec<String> {
+    let mut paths = Vec::new();
+    for source in sources(&application.spec) {
+        let folder = source["path"].as_str().filter(|_| is_in_repository(source, target));
+        paths.extend(folder.and_then(|folder| resolve("", folder)));
+        for file in items(&source["helm"]["valueFiles"]).iter().map(text) {
+            paths.extend(match file.strip_prefix('$').and_then(|rest| rest.split_once('/')) {
+                Some((_, in_other_source)) => resolve("", in_other_source),
+                None => folder.and_then(|folder| resolve(folder, file)),
+            });
+        }
+    }
+    paths
 }
 
 pub(crate) fn operation(application: &Body) -> &Value {
@@ -87,6 +125,10 @@ pub(crate) fn cannot_compare(application: &Body) -> bool {
 /// Returns whether what it has last compared with git is its present spec.
 pub(crate) fn has_compared_its_spec(application: &Body) -> bool {
     let compared = sources(&application.status["sync"]["comparedTo"]);
+    if has_hydrator(application) {
+        let synced = &application.spec["sourceHydrator"]["syncSource"];
+        return matches!(compared, [only] if only["targetRevision"] == synced["targetBranch"] && only["path"] == synced["path"]);
+    }
     sources(&application.spec).iter().map(essence).eq(compared.iter().map(essence))
 }
 

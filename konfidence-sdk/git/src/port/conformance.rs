@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Commit, Files, Git, GitError, HistoryRequest, HistoryStart, PullRequestState, Remote};
+use super::{Commit, Files, GatesStatus, Git, GitError, HistoryRequest, HistoryStart, PullRequestState, Remote};
 
 /// Tests `git` on a scratch repository, whose branch has the file `conformance/values.yaml`. It pushes to that.
 ///
@@ -81,6 +81,16 @@ pub async fn check_conformance(git: &dyn Git, remote: &Remote) -> Result<(), Git
     assert_eq!(Some(&request.head), proposed.as_ref());
     git.show_gates(remote, &request.head, true).await?;
     git.show_closed_gates(remote, &request.head, &"a long reason ".repeat(30)).await?;
+    git.show_status(remote, &request, &GatesStatus::closed("another reason")).await?;
+    // An implementation need not serve the pull requests of others.
+    if let Some(changes) = git.changes(remote, &request.head, &paths).await? {
+        assert_eq!((&changes.base, &*changes.files), (&commit.parent, &paths[..1]), "it changes one file");
+        assert_eq!([&changes.before[&paths[0]], &changes.after[&paths[0]]], [text, "tag: c"]);
+    }
+    if let Ok(listed) = git.list_pull_requests(remote).await {
+        let own = listed.iter().find(|listed| listed.request.number == request.number);
+        assert_eq!(own.map(|own| (&own.request.head, own.branch.as_deref())), Some((&request.head, Some(branch))));
+    }
     git.close(remote, request.number).await?;
     for number in [None, Some(request.number)] {
         assert_eq!(

@@ -7,8 +7,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use super::{
-    Commit, FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, LoggedCommit, PullRequest,
-    PullRequestState, Remote,
+    Changes, Commit, FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, ListedPullRequest, LoggedCommit,
+    PullRequest, PullRequestState, Remote,
 };
 
 /// One repository in memory, which answers for every URL. Clones share it.
@@ -159,5 +159,29 @@ impl Git for MemoryGit {
 
     async fn show_gates(&self, remote: &Remote, commit: &str, _: bool) -> Result<(), GitError> {
         self.read(remote, commit, &[]).await.map(drop)
+    }
+
+    async fn list_pull_requests(&self, _: &Remote) -> Result<Vec<ListedPullRequest>, GitError> {
+        let repository = self.lock();
+        let open = repository.pull_requests.iter().filter(|(_, request)| request.state == PullRequestState::Open);
+        let mut all: Vec<_> =
+            open.map(|(branch, request)| ListedPullRequest::new(request.clone(), Some(branch.clone()))).collect();
+        all.sort_by_key(|listed| std::cmp::Reverse(listed.request.number));
+        Ok(all)
+    }
+
+    async fn changes(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Option<Changes>, GitError> {
+        let repository = self.lock();
+        let head = repository.heads.get(&remote.branch).ok_or_else(|| missing("branch", &remote.branch))?;
+        let in_branch: Vec<_> = repository.ancestry(head).collect();
+        let base = repository.ancestry(commit).find(|ancestor| in_branch.contains(ancestor));
+        let base = base.ok_or_else(|| missing("ancestor of the commit", commit))?.id.clone();
+        let [before, after] = [&*base, commit].map(|id| &repository.trees[id]);
+        let files: Vec<_> = after.keys().filter(|path| before.get(*path) != after.get(*path)).cloned().collect();
+        let [before, after] = [before, after].map(|tree| {
+            let asked = files.iter().filter(|path| paths.contains(path));
+            asked.filter_map(|path| Some((path.clone(), tree.get(path)?.clone()))).collect()
+        });
+        Ok(Some(Changes { base, files, before, after }))
     }
 }

@@ -3,6 +3,7 @@
 mod clusters;
 mod conformance;
 mod memory;
+mod pull_requests;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,6 +13,9 @@ use async_trait::async_trait;
 pub use clusters::Clusters;
 pub use conformance::check_conformance;
 pub use memory::MemoryGit;
+pub use pull_requests::{
+    Changes, GatesStatus, ListedPullRequest, MergeOutcome, PullRequest, PullRequestState, RequiredChecks,
+};
 
 /// The texts of files, by their paths from the root of a repository.
 pub type Files = BTreeMap<String, String>;
@@ -77,43 +81,6 @@ pub struct Commit {
     pub new_branch: Option<String>,
     /// Further files on which its decision rests. It must not be pushed on top of a commit that changes one of them.
     pub depends_on: Vec<String>,
-}
-
-/// A pull request, which GitLab calls a merge request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PullRequest {
-    /// Its number in the repository.
-    pub number: u64,
-    /// Its page.
-    pub url: String,
-    /// The id of its last commit.
-    pub head: String,
-    /// Whether it is open.
-    pub state: PullRequestState,
-    /// Whether a person has marked it as a draft. It is then not merged.
-    pub is_draft: bool,
-}
-
-impl PullRequest {
-    /// Describes a pull request.
-    pub fn new(number: u64, url: impl Into<String>, head: impl Into<String>, state: PullRequestState) -> Self {
-        Self { number, url: url.into(), head: head.into(), state, is_draft: false }
-    }
-}
-
-/// The state of a [`PullRequest`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum PullRequestState {
-    /// It waits for its merge.
-    Open,
-    /// It is open, and the host says that it cannot be merged.
-    Conflicting,
-    /// It was merged, squashed or rebased.
-    Merged,
-    /// It was closed without a merge.
-    Closed,
 }
 
 /// A commit in the history of a branch.
@@ -251,6 +218,21 @@ pub trait Git: Send + Sync + 'static {
         Err(GitError::Refused(format!("{} has no auto-merge; merge the pull request by hand", remote.url)))
     }
 
+    /// Does the same, and says if the pull request is behind its branch or is being checked. The rules call only this.
+    async fn try_merge(
+        &self,
+        remote: &Remote,
+        request: &PullRequest,
+        _checks: RequiredChecks,
+    ) -> Result<MergeOutcome, GitError> {
+        self.auto_merge(remote, request).await.map(|()| MergeOutcome::Merged)
+    }
+
+    /// Asks the host to bring a pull request up to date with the remote's branch. It may get its new head a little later.
+    async fn update_branch(&self, remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
+        Err(GitError::Refused(format!("{} cannot update a pull request; update its branch by hand", remote.url)))
+    }
+
     /// Cancels a merge that the host has scheduled for a pull request, if there is one.
     async fn cancel_auto_merge(&self, _remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
         Ok(())
@@ -262,5 +244,37 @@ pub trait Git: Send + Sync + 'static {
     /// Shows on `commit` that it must not be merged now, and why. By default the reason is left out.
     async fn show_closed_gates(&self, remote: &Remote, commit: &str, _reason: &str) -> Result<(), GitError> {
         self.show_gates(remote, commit, false).await
+    }
+
+    /// Shows `status` on the head of a pull request. The rules call only this, and the default calls one of the last two.
+    async fn show_status(&self, remote: &Remote, request: &PullRequest, status: &GatesStatus) -> Result<(), GitError> {
+        if status.is_open {
+            self.show_gates(remote, &request.head, true).await
+        } else {
+            self.show_closed_gates(remote, &request.head, &status.description).await
+        }
+    }
+
+    /// Returns whether a head can lose its status, as on GitLab when it gets a new pipeline. A closed status is then shown
+    /// again at each poll, and [`show_status`](Self::show_status) should write only if that is needed.
+    fn loses_statuses(&self, _remote: &Remote) -> bool {
+        false
+    }
+
+    /// Returns the open pull requests into the remote's branch, newest first, and at most a thousand.
+    async fn list_pull_requests(&self, remote: &Remote) -> Result<Vec<ListedPullRequest>, GitError> {
+        Err(GitError::Refused(format!("the pull requests of {} cannot be listed", remote.url)))
+    }
+
+    /// Returns what the merge of `commit` would bring to the remote's branch, with the texts of those of `paths` that it changes.
+    ///
+    /// The default returns `None`. A commit beyond the implementation's limits gives [`GitError::Rejected`], with the remedy.
+    async fn changes(&self, _remote: &Remote, _commit: &str, _paths: &[String]) -> Result<Option<Changes>, GitError> {
+        Ok(None)
+    }
+
+    /// Returns the account that has merged the pull request by which `commit` came into the remote's branch, if there was one.
+    async fn merged_by(&self, _remote: &Remote, _commit: &str) -> Result<Option<String>, GitError> {
+        Ok(None)
     }
 }

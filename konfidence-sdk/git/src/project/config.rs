@@ -44,7 +44,7 @@ struct File {
 }
 
 #[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Repository {
     /// Its HTTPS URL, without credentials.
     url: String,
@@ -56,6 +56,9 @@ pub(super) struct Repository {
     author: Option<String>,
     /// Their first line, with `{action}`, `{stage}` and `{versions}`.
     message: Option<String>,
+    /// Whether everyone's pull requests get the status `konfidence/gates`. Absent: only those of Konfidence do.
+    #[serde(default)]
+    gate_all_pull_requests: bool,
 }
 
 impl Repository {
@@ -66,6 +69,7 @@ impl Repository {
         target.branch = branch.or(self.branch.as_ref()).map_or("main", String::as_str).into();
         target.author.clone_from(&self.author);
         target.message.clone_from(&self.message);
+        target.gate_all_pull_requests = self.gate_all_pull_requests;
         target
     }
 }

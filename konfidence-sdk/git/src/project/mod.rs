@@ -3,6 +3,7 @@
 mod appliers;
 pub(crate) mod apps;
 mod config;
+mod host;
 mod hotfixes;
 mod naming;
 mod objects;
@@ -37,6 +38,7 @@ use crate::{Files, Git, GitStore, Remote, access, fields, load};
 pub mod internal {
     pub use super::appliers::Appliers;
     pub use super::apps::*;
+    pub use super::host::{BranchRules, HostFinding, HostSetup};
     /// Its name in earlier releases.
     pub use crate::review::LandscapeStage as Placed;
     pub use crate::review::{LandscapeStage, Review, Run, review, warnings_of_versions};

@@ -22,6 +22,7 @@ use konfidence_types::{Stage, VectorPromotion};
 use kube::ResourceExt;
 pub(crate) use links::{filled_url, is_link};
 pub use runs::Run;
+pub(crate) use runs::of as run_of;
 use serde::Serialize;
 pub(crate) use text::without_references;
 

@@ -37,7 +37,7 @@ pub struct Run {
     pub config: Vec<String>,
 }
 
-pub(super) fn of(
+pub(crate) fn of(
     vector: &str,
     landscape_stage: &LandscapeStage,
     target: &LandscapeStage,

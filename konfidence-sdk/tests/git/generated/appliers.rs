@@ -231,7 +231,11 @@ impl Applier {
         }
         world.put::<HelmRelease>(json!({
             "metadata": {"namespace": "shop", "name": "dev"},
-            "spec": {"targetNamespace": workloads.namespace, "values": (self.tool == Tool::Values).then_some(&self.tags)},
+            "spec": {
+                "chart": {"spec": {"chart": "./chart", "sourceRef": {"kind": "GitRepository"}}},
+                "targetNamespace": workloads.namespace,
+                "values": (self.tool == Tool::Values).then_some(&self.tags),
+            },
             "status": {"conditions": conditions, "upgradeFailures": attempt.failures, "lastAttemptedGeneration": attempt.generation,
                 "lastAttemptedConfigDigest": json!(attempt.tags).to_string()},
         }));

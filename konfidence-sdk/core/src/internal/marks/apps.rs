@@ -79,6 +79,9 @@ pub struct Adoption {
     pub commit: String,
     /// The name in that commit, which nothing has verified. Empty: it is not known.
     pub author: String,
+    /// The account on the git host that has merged the commit's pull request, if the host has named one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merged_by: Option<String>,
 }
 
 impl std::fmt::Display for Adoption {
@@ -86,7 +89,8 @@ impl std::fmt::Display for Adoption {
         match &*self.author {
             "" => write!(f, "adopted from git, which had it at commit {:.7}", self.commit),
             author => write!(f, "adopted from commit {:.7} by {author} (unverified)", self.commit),
-        }
+        }?;
+        self.merged_by.iter().try_for_each(|account| write!(f, ", merged by {account}"))
     }
 }
 

@@ -77,15 +77,14 @@ impl Gates<'_> {
         Some(format!("promotion {} asks for the vector that is still active", asking.name_any()))
     }
 
+    pub(super) fn rolled_back(&self, vector: &str) -> Option<GateState> {
+        let message = "this vector was rolled back here; promote another";
+        is_rolled_back(&self.view.stage, vector)
+            .then(|| GateState::built_in("rolled-back", "RolledBack", message.into()))
+    }
+
     pub(super) fn built_in(&self, promotion: &VectorPromotion) -> Vec<GateState> {
-        let (view, mut closed) = (self.view, Vec::new());
-        if is_rolled_back(&view.stage, &promotion.spec.vector) {
-            closed.push(GateState::built_in(
-                "rolled-back",
-                "RolledBack",
-                "this vector was rolled back here; promote another".into(),
-            ));
-        }
+        let (view, mut closed) = (self.view, Vec::from_iter(self.rolled_back(&promotion.spec.vector)));
         if self.has_source_gone_back(promotion) {
             let message = format!("{} has gone back from this vector; reject the promotion", promotion.spec.source);
             closed.push(GateState::built_in("source", "SourceWentBack", message));

@@ -6,9 +6,11 @@
 //! | `approvals` | votes |
 //! | `served` | earlier Stages |
 //! | `built_in` | those that no policy has to name |
+//! | `proposed` | which of them apply to a person's pull request |
 
 mod approvals;
 mod built_in;
+mod proposed;
 mod served;
 
 use jiff::Timestamp;
@@ -245,8 +247,17 @@ impl<'a> Gates<'a> {
     }
 
     fn of_vector(&self, promotion: Option<&VectorPromotion>) -> Vec<GateState> {
-        let (vector, is_rollback) =
-            (promotion.map(|it| &*it.spec.vector), promotion.is_some_and(|it| self.is_rollback(it)));
+        let is_rollback = promotion.is_some_and(|it| self.is_rollback(it));
+        self.of_versions(promotion.map(|it| &*it.spec.vector), promotion, is_rollback)
+    }
+
+    /// Returns the gates that ask about `vector`. `promotion` has the votes.
+    fn of_versions(
+        &self,
+        vector: Option<&str>,
+        promotion: Option<&VectorPromotion>,
+        is_rollback: bool,
+    ) -> Vec<GateState> {
         let gates = self.view.policies.iter().flat_map(|policy| policy.gates().iter().map(move |gate| (policy, gate)));
         let states = gates.filter_map(|(policy, gate)| {
             let state = match (&gate.approvals, &gate.reported) {

@@ -48,6 +48,11 @@ pub(super) fn adopt(
                 .as_ref()
                 .map(|origin| OneLine(&format!("{:.60}", origin.commit.author)).to_string())
                 .unwrap_or_default(),
+            merged_by: answer
+                .origin
+                .as_ref()
+                .and_then(|origin| origin.merged_by.as_ref())
+                .map(|account| OneLine(&format!("{account:.60}")).to_string()),
         });
         record.edit = Some(Edit { values: answer.values.clone(), resumed: None, adoption });
         return Ok(None);
@@ -67,7 +72,8 @@ pub(super) fn adopt(
     release.goes_back |= view.active.as_ref().is_some_and(|active| active.vector == release.vector);
     // The cluster may have got the values long ago, so every attempt counts, and no trouble is an excuse.
     let templates = std::mem::take(&mut release.baseline.templates);
-    release.baseline = Baseline { templates, revision: Some(answer.head.clone()), ..Baseline::default() };
+    let revision = record.committed.as_ref().and_then(|last| last.commit.clone()).unwrap_or(answer.head.clone());
+    release.baseline = Baseline { templates, revision: Some(revision), ..Baseline::default() };
     Ok(Some(release))
 }
 

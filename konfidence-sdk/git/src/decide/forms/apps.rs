@@ -17,12 +17,12 @@ use konfidence_types::git::GitField;
 use kube::ResourceExt;
 
 use super::{Form, Steps, adoption};
-use crate::decide::arrival::has_word;
 use crate::decide::goal::{Cause, Goal};
 use crate::decide::{Obstacle, confirm, jobs, store, writing};
 use crate::evidence::learning;
 use crate::exchange::Answer;
 use crate::fault::Fault;
+use crate::glob::has_word;
 use crate::load::View;
 use crate::load::apps::App;
 use crate::load::source::named_by;

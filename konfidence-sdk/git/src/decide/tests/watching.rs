@@ -15,7 +15,7 @@ fn fails_in(states: &str) -> Option<usize> {
             'c' => State::Failing(now),
             _ => State::Failed,
         };
-        let verdict = Row { state, source: Source::Workload, component: None, text: String::new() };
+        let verdict = Row { state, source: Source::Workload, component: None, text: String::new(), slow_pod: None };
         timers = measure(timers.clone(), &verdict, false, false, now);
         failure(&verdict, &timers, SignedDuration::from_mins(4), now).is_some()
     })

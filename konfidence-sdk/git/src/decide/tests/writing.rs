@@ -40,11 +40,31 @@ fn v11_v24_what_ends_a_pull_request() {
     ] {
         let view = view("v2");
         let mut answer = answer(&view, in_git);
-        answer.proposal = Some(Proposal::of(PullRequest::new(1, "", "", state)));
+        answer.proposal = Some(Proposal::new(PullRequest::new(1, "", "", state)));
         let mut release = release(&view, "v2", Phase::Proposing);
         release.is_draft = is_draft;
         let case = format!("{state:?}, draft: {is_draft}, {standing:?}, git has {in_git}");
         assert_eq!(event(&view, &release, standing, Some(&answer)), expected, "{case}");
+    }
+}
+
+#[test]
+fn v52_the_branch_decides_while_the_hosts_api_fails() {
+    for (phase, standing, in_git, expected) in [
+        (Phase::Proposing, Wanted, "v1", None),
+        (Phase::Proposing, Overtaken, "v1", None),
+        (Phase::Proposing, Wanted, "v2", Some(Event::Arrived)),
+        (Phase::Proposing, Wanted, "v3", Some(Event::Unwanted)),
+        (Phase::Proposing, Unwanted, "v1", Some(Event::Unwanted)),
+        (Phase::Closing, Unwanted, "v1", None),
+        (Phase::Closing, Unwanted, "v3", None),
+        (Phase::Closing, Unwanted, "v2", Some(Event::Arrived)),
+    ] {
+        let view = view("v2");
+        let mut answer = answer(&view, in_git);
+        answer.host_fault = Some("a rate limit".into());
+        let case = format!("{phase:?}, {standing:?}, git has {in_git}");
+        assert_eq!(event(&view, &release(&view, "v2", phase), standing, Some(&answer)), expected, "{case}");
     }
 }
 

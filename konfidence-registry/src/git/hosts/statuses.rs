@@ -1,0 +1,103 @@
+//! The commit status `konfidence/gates` (V12).
+
+use jiff::SignedDuration;
+use konfidence_sdk::git::{GatesStatus, GitError, PullRequest};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::Permission::CommitStatuses;
+use super::session::Urgency;
+use super::{Failure, Host, Provider, encoded, items, text};
+
+pub(super) const CONTEXT: &str = "konfidence/gates";
+/// GitHub refuses a longer description.
+const MAX_DESCRIPTION: usize = 140;
+/// How long it is remembered which status a pipeline has got.
+const PIPELINE_MEMORY: SignedDuration = SignedDuration::from_hours(24);
+
+fn body_of(status: &GatesStatus) -> Value {
+    // GitHub also refuses any character of four bytes.
+    let letters = status.description.chars().filter(|letter| letter.len_utf8() < 4 && !letter.is_control());
+    let mut description: String = letters.take(MAX_DESCRIPTION + 1).collect();
+    if description.chars().count() > MAX_DESCRIPTION {
+        description = description.chars().take(MAX_DESCRIPTION - 1).chain(['…']).collect();
+    }
+    json!({"state": if status.is_open { "success" } else { "pending" }, "context": CONTEXT, "description": description})
+}
+
+impl Host<'_> {
+    pub(in crate::git) async fn show_on_commit(&self, commit: &str, status: &GatesStatus) -> Result<(), GitError> {
+        if self.provider != Provider::GitLab {
+            return Ok(self.post_status(commit, body_of(status)).await?);
+        }
+        let listed = self
+            .read(format!("{}/pipelines?sha={}", self.base, encoded(commit)), CommitStatuses, Urgency::Usual)
+            .await?;
+        self.show_in_pipeline(items(&listed).iter().find(|pipeline| pipeline["source"] != "external"), commit, status)
+            .await
+    }
+
+    pub(in crate::git) async fn show_status(
+        &self,
+        request: &PullRequest,
+        status: &GatesStatus,
+    ) -> Result<(), GitError> {
+        if self.provider != Provider::GitLab {
+            return self.show_on_commit(&request.head, status).await;
+        }
+        // This pipeline decides about the merge. One for merged results has a commit of its own.
+        let found = self.read_pull_request(request.number, Urgency::Usual).await?;
+        if found["sha"] != *request.head {
+            return Err(GitError::Unavailable("the merge request has just got a new head".into()));
+        }
+        let pipeline = Some(&found["head_pipeline"]).filter(|it| it.is_object() && it["source"] != "external");
+        if pipeline.is_some_and(|it| it.get("project_id").is_some_and(|id| *id != found["target_project_id"])) {
+            let remedy = "have a member run its pipeline in this project";
+            return Err(GitError::Refused(format!("the pipeline of a fork cannot show the gates; {remedy}")));
+        }
+        self.show_in_pipeline(pipeline, &request.head, status).await
+    }
+
+    async fn post_status(&self, commit: &str, body: Value) -> Result<(), Failure> {
+        self.write(Method::POST, format!("{}/statuses/{}", self.base, encoded(commit)), body, CommitStatuses)
+            .await
+            .map(drop)
+    }
+
+    /// A status outside of the team's pipeline would become a pipeline of its own, and satisfy "Pipelines must succeed" before CI
+    /// has begun.
+    async fn show_in_pipeline(
+        &self,
+        pipeline: Option<&Value>,
+        head: &str,
+        status: &GatesStatus,
+    ) -> Result<(), GitError> {
+        let no_pipeline =
+            || GitError::Refused("GitLab shows the gates only in a pipeline, and the commit has none".into());
+        let pipeline = pipeline.ok_or_else(no_pipeline)?;
+        let commit = Some(text(&pipeline["sha"])).filter(|sha| !sha.is_empty()).unwrap_or(head);
+        let mut body = body_of(status);
+        body["pipeline_id"] = pipeline["id"].clone();
+        body["ref"] = pipeline["ref"].clone();
+        let subject = format!("status {} {}", self.base, pipeline["id"]);
+        // A member can cancel a pending status. The pipeline then no longer waits for it.
+        let is_lost = !status.is_open && pipeline["status"] == "success";
+        if !is_lost && self.session.recall(&subject) == Some(body.to_string()) {
+            return Ok(());
+        }
+        // If the answer is lost, it is not known which status the pipeline has.
+        self.session.remember(subject.clone(), String::new(), PIPELINE_MEMORY);
+        match self.post_status(commit, body.clone()).await {
+            // GitLab does not change the description of a pending status. A cancelled one does not let the pipeline succeed either.
+            Err(failure) if failure.cause.contains("via :enqueue from :pending") => {
+                let mut cancelled = body.clone();
+                cancelled["state"] = "canceled".into();
+                self.post_status(commit, cancelled).await?;
+                self.post_status(commit, body.clone()).await?;
+            }
+            posted => posted?,
+        }
+        self.session.remember(subject, body.to_string(), PIPELINE_MEMORY);
+        Ok(())
+    }
+}

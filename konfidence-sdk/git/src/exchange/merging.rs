@@ -1,0 +1,66 @@
+//! The automatic merge of our own pull request (V24, V51).
+
+use std::time::Duration;
+
+use super::proposal::{Content, Proposal};
+use super::turns::Claim;
+use super::{Exchange, Question, Turns};
+use crate::record::Pending;
+use crate::{Git, MergeOutcome, PullRequest, PullRequestState, RequiredChecks, fields};
+
+impl Exchange {
+    /// Asks for the merge of a pull request whose gates are open, and notes in `proposal` why that has not happened.
+    pub(super) async fn merge(&self, git: &dyn Git, turns: &Turns, pending: &Pending, proposal: &mut Proposal) {
+        let request = &proposal.request;
+        let claim = Claim { number: request.number, goes_back: pending.release.goes_back, now: self.now };
+        proposal.remark = if request.is_draft {
+            Some("it is a draft, and is merged once it is marked as ready".into())
+        } else if proposal.content != Some(Content::Release) {
+            Some("another writer has pushed to it, so merge it by hand".into())
+        } else if self.is_still_allowed(git, pending, request).await == Some(true) {
+            self.merge_in_turn(git, turns, request, claim).await
+        } else {
+            None
+        };
+        let first = turns.of(&self.question.remote, |queue| queue.first(self.now));
+        proposal.has_turn = first.is_some_and(|first| first.number == claim.number);
+    }
+
+    /// A merge after a person's edit would mix versions that no gate has seen. The next decision closes such a pull request.
+    async fn is_still_allowed(&self, git: &dyn Git, pending: &Pending, request: &PullRequest) -> Option<bool> {
+        let Question { remote, target, .. } = &self.question;
+        let head = git.head(remote, Duration::ZERO).await.ok()?;
+        let values = self.values(git, &head).await.ok()?;
+        Some(
+            request.state == PullRequestState::Open
+                && fields::differing(&target.fields, &values, &pending.release.replaced).is_empty()
+                && self.status(Some(Content::Release), &self.newest_histories(git, &head).await).is_open,
+        )
+    }
+
+    /// Returns what the pull request waits for, unless it is merged.
+    async fn merge_in_turn(&self, git: &dyn Git, turns: &Turns, request: &PullRequest, claim: Claim) -> Option<String> {
+        let remote = &self.question.remote;
+        // It does not name the other one, so that the Stages of all that wait are not written after each merge.
+        let in_line = || Some("the host merges only what is up to date, so it waits for its turn".into());
+        if turns.of(remote, |queue| queue.ahead_of(claim)).is_some() && !claim.goes_back {
+            return in_line();
+        }
+        let checks = if claim.goes_back { RequiredChecks::OfTheHost } else { RequiredChecks::All };
+        let obstacle = match git.try_merge(remote, request, checks).await {
+            Ok(MergeOutcome::Merged) => None,
+            Ok(MergeOutcome::Checking(why)) => {
+                turns.of(remote, |queue| _ = (claim.goes_back && queue.is_needed).then(|| queue.take(claim)));
+                return Some(format!("it is merged once the host allows that: {why}"));
+            }
+            Ok(MergeOutcome::Behind) if turns.of(remote, |queue| queue.take(claim)).is_err() => return in_line(),
+            Ok(MergeOutcome::Behind) => match git.update_branch(remote, request).await {
+                Ok(()) => return Some("it is being brought up to date with its branch".into()),
+                Err(why) => Some(format!("it is behind its branch, and could not be updated: {why}")),
+            },
+            Err(why) => Some(format!("it is merged once the host allows that: {why}")),
+        };
+        turns.of(remote, |queue| queue.end(claim));
+        obstacle
+    }
+}

@@ -1,0 +1,222 @@
+//! What the protection of a branch and the permissions of a token mean for a project's stages (V55).
+
+use konfidence_sdk_core::internal::first_of;
+use konfidence_types::git::GitTarget;
+
+use self::HostFinding::{Broken, Fine, NotChecked, Warning};
+use crate::all_pull_requests::MAX_PULL_REQUESTS;
+use crate::load::source::named_by;
+use crate::{Credentials, GitError};
+
+/// What a host says about one branch and one token. `None`: it does not tell that.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BranchRules {
+    /// Whether the token's commits need a pull request.
+    pub forbids_push: Option<bool>,
+    /// Whether a closed status `konfidence/gates` prevents a merge.
+    pub requires_gates: Option<bool>,
+    /// Whether that status is part of a pipeline, so that a pull request without it can be merged.
+    pub has_pipelines: bool,
+    /// Whether commits have to be signed.
+    pub requires_signatures: Option<bool>,
+    /// Why the token cannot merge, if it cannot.
+    pub merge_obstacle: Option<Option<&'static str>>,
+    /// The permissions that the token lacks for pull requests.
+    pub lacking_permissions: Option<Vec<&'static str>>,
+}
+
+/// The result of one check, as a sentence that has the remedy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HostFinding {
+    /// It works.
+    Fine(String),
+    /// It works, and is less safe than it could be.
+    Warning(String),
+    /// The host does not tell.
+    NotChecked(String),
+    /// Something will not work.
+    Broken(String),
+}
+
+/// The stages on one branch, and what the host has answered about it.
+pub struct HostSetup<'a> {
+    /// Each stage's name and its target. There is at least one.
+    pub stages: Vec<(&'a str, &'a GitTarget)>,
+    /// The credentials of the controllers.
+    pub credentials: &'a Credentials,
+    /// The branch's rules, or why they cannot be read.
+    pub rules: Result<BranchRules, GitError>,
+    /// The number of open pull requests, if all get a status.
+    pub open_pull_requests: Option<Result<usize, GitError>>,
+}
+
+impl HostSetup<'_> {
+    /// Returns what works, what will not, and what is not known.
+    pub fn findings(&self) -> Vec<HostFinding> {
+        let Some((_, target)) = self.stages.first() else { return Vec::new() };
+        let branch = &target.branch;
+        let mut findings = Vec::from_iter(self.of_other_pull_requests(branch));
+        let rules = match &self.rules {
+            Ok(rules) => rules,
+            Err(why) => {
+                return [findings, vec![NotChecked(format!("the rules of the branch {branch} ({why})"))]].concat();
+            }
+        };
+        let has_pull_requests = target.gate_all_pull_requests || self.names(|it| it.pull_request).is_some();
+        findings.extend(self.of_pushes(rules, branch));
+        findings.extend(of_gates(rules, target, has_pull_requests));
+        findings.extend(self.of_signatures(rules, target));
+        findings.extend(self.names(|it| it.auto_merge).map(|stages| match rules.merge_obstacle {
+            Some(None) => Fine(format!("no known rule of {branch} keeps Konfidence from merging for {stages}")),
+            Some(Some(why)) => Broken(format!(
+                "{stages} cannot merge into {branch}, because {why}; change that, or remove `autoMerge`"
+            )),
+            None => NotChecked(format!("whether the token may merge into {branch}")),
+        }));
+        findings.extend(has_pull_requests.then(|| match rules.lacking_permissions.as_deref() {
+            Some([]) => Fine("the token may write pull requests and their status".into()),
+            Some(lacking) => Broken(format!("the token lacks {}; grant that on the host", lacking.join(" and "))),
+            None => NotChecked("whether the token may write pull requests and commit statuses".into()),
+        }));
+        findings
+    }
+
+    fn of_other_pull_requests(&self, branch: &str) -> Option<HostFinding> {
+        Some(match self.open_pull_requests.as_ref()? {
+            Err(why) => {
+                Broken(format!("`git.gateAllPullRequests` needs the list of the pull requests into {branch}: {why}"))
+            }
+            Ok(count) if *count > MAX_PULL_REQUESTS => Warning(format!(
+                "{branch} has {count} open pull requests, and at most {MAX_PULL_REQUESTS} of others are examined; close some"
+            )),
+            Ok(count) => Fine(format!("the pull requests into {branch} can be listed, and {count} are open")),
+        })
+    }
+
+    fn names(&self, is_meant: impl Fn(&GitTarget) -> bool) -> Option<String> {
+        let names: Vec<_> = self.stages.iter().filter(|(_, target)| is_meant(target)).map(|(name, _)| name).collect();
+        (!names.is_empty()).then(|| first_of(&names, 6, ", "))
+    }
+
+    fn of_pushes(&self, rules: &BranchRules, branch: &str) -> Option<HostFinding> {
+        let stages = self.names(|it| !it.pull_request)?;
+        let remedy = "set `autoMerge: true` or `pullRequest: true` there, or let the token bypass the rule";
+        // The first stage of an app gets its versions from another writer.
+        let releasing = self.names(|it| !it.pull_request && (it.app.is_none() || named_by(it).is_some()));
+        Some(match (rules.forbids_push, releasing) {
+            (Some(false), _) => Fine(format!("the token may push the commits of {stages} to {branch}")),
+            (Some(true), Some(_)) => {
+                Broken(format!("{branch} demands pull requests, so the commits of {stages} will be rejected; {remedy}"))
+            }
+            (Some(true), None) => {
+                Warning(format!("{branch} demands pull requests, so a rollback in {stages} will be rejected; {remedy}"))
+            }
+            (None, _) => NotChecked(format!("whether the token may push the commits of {stages} to {branch}")),
+        })
+    }
+
+    fn of_signatures(&self, rules: &BranchRules, target: &GitTarget) -> Option<HostFinding> {
+        let branch = &target.branch;
+        let requires = format!("{branch} requires signed commits");
+        Some(match (rules.requires_signatures, &target.author) {
+            (Some(false), _) => return None,
+            (None, _) => NotChecked(format!("whether {requires}")),
+            _ if self.credentials.signing_key.is_empty() => Broken(format!(
+                "{requires}; add a `signingKey` to the Secret, and set `git.author` to a verified address of its owner"
+            )),
+            (_, None) => Broken(format!(
+                "{requires}, and the default author owns no key; set `git.author` to a verified address of the key's owner"
+            )),
+            (_, Some(author)) => {
+                NotChecked(format!("{requires}; whether the owner of the key has verified the address of {author}"))
+            }
+        })
+    }
+}
+
+fn of_gates(rules: &BranchRules, target: &GitTarget, has_pull_requests: bool) -> Option<HostFinding> {
+    let branch = &target.branch;
+    let remedy = if rules.has_pipelines { "turn on \"Pipelines must succeed\"" } else { "make it a required check" };
+    let also = if rules.has_pipelines || target.gate_all_pull_requests {
+        ""
+    } else {
+        ", and set `git.gateAllPullRequests: true`"
+    };
+    Some(match rules.requires_gates {
+        Some(true) if !target.gate_all_pull_requests && !rules.has_pipelines => Broken(format!(
+            "{branch} requires the status konfidence/gates, which the pull requests of people and bots never get; set `git.gateAllPullRequests: true`"
+        )),
+        _ if !has_pull_requests => return None,
+        Some(true) => Fine(format!("{branch} takes no pull request whose status konfidence/gates is closed")),
+        Some(false) => Warning(format!(
+            "{branch} does not require the status konfidence/gates, so a person can merge past a gate; {remedy}{also}"
+        )),
+        None => NotChecked(format!("whether {branch} requires the status konfidence/gates")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Returns the findings other than `Fine` for a later stage with these settings, on a branch without rules that `change` gives one.
+    fn troubles(settings: &Value, has_key: bool, change: fn(&mut BranchRules)) -> String {
+        let mut target = json!({"url": "", "branch": "main", "fields": [], "observe": [], "flow": {"source": "dev"}});
+        target.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
+        let target = serde_json::from_value(target).unwrap();
+        let credentials = Credentials { signing_key: "key".repeat(has_key.into()), ..Credentials::default() };
+        let mut rules = BranchRules {
+            forbids_push: Some(false),
+            requires_gates: Some(false),
+            has_pipelines: false,
+            requires_signatures: Some(false),
+            merge_obstacle: Some(None),
+            lacking_permissions: Some(Vec::new()),
+        };
+        change(&mut rules);
+        let setup = HostSetup {
+            stages: vec![("prod", &target)],
+            credentials: &credentials,
+            rules: Ok(rules),
+            open_pull_requests: None,
+        };
+        format!("{:?}", setup.findings().into_iter().filter(|it| !matches!(it, Fine(_))).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn v55_each_rule_is_held_against_the_stages() {
+        type Row<'a> = (&'a Value, bool, fn(&mut BranchRules), &'a str);
+        let direct = json!({});
+        let first = json!({"app": {}, "flow": {}});
+        let merged = json!({"pullRequest": true, "autoMerge": true});
+        let for_all = json!({"pullRequest": true, "gateAllPullRequests": true});
+        let with_author = json!({"author": "Bot <bot@example.com>"});
+        let table: [Row<'_>; 14] = [
+            (&direct, false, |_| {}, "[]"),
+            (&direct, false, |it| it.forbids_push = Some(true), "[Broken(\"main demands pull requests"),
+            (&first, false, |it| it.forbids_push = Some(true), "[Warning(\"main demands pull requests, so a rollback"),
+            (&direct, false, |it| it.forbids_push = None, "[NotChecked(\"whether the token may push"),
+            (&merged, false, |_| {}, "[Warning(\"main does not require the status"),
+            (&merged, false, |it| it.requires_gates = Some(true), "set `git.gateAllPullRequests: true`\")]"),
+            (&merged, false, |it| (it.requires_gates, it.has_pipelines) = (Some(true), true), "[]"),
+            (&for_all, false, |it| (it.requires_gates, it.forbids_push) = (Some(true), Some(true)), "[]"),
+            (&merged, false, |it| it.merge_obstacle = Some(Some("a queue")), "Broken(\"prod cannot merge into main"),
+            (
+                &for_all,
+                false,
+                |it| it.lacking_permissions = Some(vec!["statuses"]),
+                "Broken(\"the token lacks statuses",
+            ),
+            (&for_all, false, |it| it.lacking_permissions = None, "NotChecked(\"whether the token may write"),
+            (&direct, false, |it| it.requires_signatures = Some(true), "add a `signingKey`"),
+            (&direct, true, |it| it.requires_signatures = Some(true), "the default author owns no key"),
+            (&with_author, true, |it| it.requires_signatures = Some(true), "[NotChecked("),
+        ];
+        for (settings, has_key, change, expected) in table {
+            let found = troubles(settings, has_key, change);
+            assert!(found.contains(expected), "{settings}: {found}");
+        }
+    }
+}
