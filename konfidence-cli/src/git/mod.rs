@@ -4,6 +4,7 @@ pub(crate) mod apps;
 pub(crate) mod candidate;
 pub(crate) mod checkout;
 pub(crate) mod follow;
+pub(crate) mod host;
 pub(crate) mod init;
 pub(crate) mod setup;
 pub(crate) mod table;

@@ -147,6 +147,8 @@ impl<'a> Plan<'a> {
             plan.summary.extend(unready.map(|why| format!("  warning: {why}")));
             plan.versions.push(versions);
         }
+        let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+        plan.summary.extend(super::host::remarks(&plan.secret, &stages).await);
         plan.summary.extend(Box::pin(cluster.in_project(async |it| it.offered_again(project).await)).await?);
         plan.summary.extend(
             (!plan.grants.is_empty())

@@ -16,6 +16,8 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 
 const SWITCH: &str = "run `konfidence install --registry HOST`, or give the chart domains.application.enabled=true";
+const GIT_SWITCH: &str = "run `konfidence install --git`";
+const GIT_DOMAINS: [&str; 5] = ["promotion", "landscape", "delivery", "policy", "git"];
 const DOMAINS: [&str; 5] = ["promotion", "landscape", "delivery", "policy", "application"];
 
 /// Konfidence's definitions, each with a field that the needed version has.
@@ -160,11 +162,22 @@ impl Installation {
                 .flat_map(|name| self.flux(name)),
         );
         for domain in if is_agent { &["agent"][..] } else { &DOMAINS } {
-            let mut finding = runs(cluster, domain).await;
+            let mut finding = runs(cluster, domain, SWITCH).await;
             if *domain == "application" && finding.state == State::Missing && !needs_flux {
-                finding = Some(runs(cluster, "git").await).filter(|git| git.state == State::Ok).unwrap_or(finding);
+                finding =
+                    Some(runs(cluster, "git", SWITCH).await).filter(|git| git.state == State::Ok).unwrap_or(finding);
             }
             findings.push(finding);
+        }
+        findings
+    }
+
+    /// Checks that the controllers of promotion through git run. Those of `konfidence dev` run as long as its server does.
+    pub(super) async fn of_git(&self, cluster: &Cluster, gates_all_pull_requests: bool) -> Vec<Finding> {
+        let domains = GIT_DOMAINS.into_iter().chain(gates_all_pull_requests.then_some("git-pull-requests"));
+        let mut findings = Vec::new();
+        for domain in domains.filter(|_| !self.is_embedded) {
+            findings.push(runs(cluster, domain, GIT_SWITCH).await);
         }
         findings
     }
@@ -189,7 +202,7 @@ impl Installation {
 }
 
 /// A domain runs if a process renews its lease.
-async fn runs(cluster: &Cluster, domain: &str) -> Finding {
+async fn runs(cluster: &Cluster, domain: &str, remedy: &str) -> Finding {
     let named =
         ListParams::default().fields(&format!("metadata.name={}", konfidence_kube::election::lease_name(domain)));
     let is_held = |lease: &Lease| {
@@ -201,7 +214,7 @@ async fn runs(cluster: &Cluster, domain: &str) -> Finding {
     };
     match Api::<Lease>::all(cluster.client.clone()).list(&named).await {
         Ok(leases) => {
-            let remedy = if domain == "agent" { "see that its Deployment has a replica" } else { SWITCH };
+            let remedy = if domain == "agent" { "see that its Deployment has a replica" } else { remedy };
             let lack = (!leases.iter().any(is_held))
                 .then(|| format!("the domain {domain} does not run: {remedy}, and check its pods"));
             Finding::unless(lack, format!("the domain {domain} runs"))

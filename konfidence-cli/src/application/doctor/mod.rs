@@ -3,6 +3,7 @@
 mod agent;
 mod fetch;
 mod gateway;
+mod git;
 mod installation;
 mod logins;
 
@@ -66,11 +67,8 @@ impl Doctor {
             let findings = self.gateway.examine(&self.cluster.connect().await?, self.registry.ca_files()).await?;
             return self.report(&findings);
         }
-        if let Some(findings) = self.of_git().await? {
-            let findings = findings.into_iter();
-            return self.report(
-                &findings.map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default())).collect::<Vec<_>>(),
-            );
+        if let Some(findings) = Box::pin(git::findings(&self.file.path(), &self.cluster)).await? {
+            return self.report(&findings);
         }
         let has_file = !self.file.is_absent() || self.values.is_given();
         let file = if has_file { Some(self.values.apply(self.file.load()?).await?) } else { None };
@@ -94,16 +92,6 @@ impl Doctor {
                 .push(Finding::new(State::Note, format!("there is no {FILE} here, so no application was checked"))),
         }
         self.report(&findings)
-    }
-
-    /// Returns what holds and what is missing, if the project is released through git.
-    async fn of_git(&self) -> Result<Option<Vec<Result<String, String>>>, Failure> {
-        if let Some(apps) = crate::git::apps::in_file(&self.file.path())? {
-            let cluster = crate::git::apps::connect(&self.cluster, &apps).await?;
-            return crate::git::apps::examine(&cluster, &apps).await.map(Some);
-        }
-        let Some(project) = crate::git::project_in(&self.file.path())? else { return Ok(None) };
-        crate::git::examine(&self.cluster.connect().await?, &project).await.map(Some)
     }
 
     fn report(&self, findings: &[Finding]) -> Result<(), Failure> {

@@ -44,6 +44,8 @@ impl<'a> Plan<'a> {
         examination.overlap.map_or(Ok(()), |why| Err(refused(why)))?;
         let mut summary = summary(&expansion, &changes, options);
         summary.extend(examination.findings.into_iter().filter_map(Result::err).map(|why| format!("warning: {why}")));
+        let stages: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+        summary.extend(crate::git::host::remarks(&secret, &stages).await);
         let mut common = vec![json!(secret)];
         common.extend(expansion.common_objects(&changes, !options.hides_pods));
         if options.allows_refresh {

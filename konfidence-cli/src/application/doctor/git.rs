@@ -1,0 +1,53 @@
+//! The checks of a project that is released through git.
+
+use std::path::Path;
+
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk::git::project::Project;
+use konfidence_sdk::git::project::internal::HostFinding;
+use konfidence_types::git::GitTarget;
+use kube::Api;
+
+use super::installation::Installation;
+use crate::application::preflight::{Finding, State};
+use crate::cluster::{Cluster, ClusterArgs};
+use crate::failure::Failure;
+use crate::git;
+
+/// Returns the findings, if `file` describes such a project.
+pub(super) async fn findings(file: &Path, arguments: &ClusterArgs) -> Result<Option<Vec<Finding>>, Failure> {
+    if let Some(apps) = git::apps::in_file(file)? {
+        let cluster = git::apps::connect(arguments, &apps).await?;
+        let stages: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+        let of_files = git::apps::examine(&cluster, &apps).await?;
+        return with_host_and_controllers(&cluster, &apps.project, &stages, of_files).await.map(Some);
+    }
+    let Some(project) = git::project_in(file)? else { return Ok(None) };
+    let cluster = arguments.connect().await?;
+    let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+    let of_files = git::examine(&cluster, &project).await?;
+    with_host_and_controllers(&cluster, &project, &stages, of_files).await.map(Some)
+}
+
+async fn with_host_and_controllers(
+    cluster: &Cluster,
+    project: &Project,
+    stages: &[(&str, &GitTarget)],
+    of_files: Vec<Result<String, String>>,
+) -> Result<Vec<Finding>, Failure> {
+    let mut findings: Vec<_> =
+        of_files.into_iter().map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default())).collect();
+    let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
+    if let Some(secret) = secrets.get_opt(&project.secret()).await? {
+        findings.extend(git::host::examine(&secret, stages).await.into_iter().map(|finding| match finding {
+            HostFinding::Fine(text) => Finding::new(State::Ok, text),
+            HostFinding::Warning(text) => Finding::new(State::Note, text),
+            // Some tokens can never read this, and their project must still be able to pass.
+            HostFinding::NotChecked(text) => Finding::new(State::Note, format!("not checked: {text}")),
+            HostFinding::Broken(text) => Finding::new(State::Missing, text),
+        }));
+    }
+    let gates_all = stages.iter().any(|(_, target)| target.gate_all_pull_requests);
+    findings.extend(Installation::read(cluster).await?.of_git(cluster, gates_all).await);
+    Ok(findings)
+}
