@@ -107,3 +107,14 @@ fn a_trial_spares_the_remote_and_only_prune_removes_an_app() {
     let printed = run(shell.env("PATH", format!("{}:{}", programs.display(), tools::path().display()))).ok();
     assert!(printed.ends_with("left: cart-to-dev cart-to-prod new-to-dev web-to-dev web-to-prod 1\n"), "{printed}");
 }
+
+/// V51, V53, V54, V55
+#[test]
+fn a_protected_branch_on_gitea_takes_releases_and_holds_people() {
+    let home = tempfile::tempdir().expect("a folder");
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
+    let mut script = std::process::Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/hosts/protected.sh"));
+    script.arg(tools::gitea().expect("Gitea")).env_clear().env("HOME", home.path());
+    let status = script.env("PATH", format!("{}:{}", programs.display(), tools::path().display())).status();
+    assert!(status.expect("it starts").success());
+}

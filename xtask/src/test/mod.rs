@@ -131,7 +131,8 @@ fn check_files(root: &Path, report: &Report) -> TaskResult {
         report.command("format", &mut cargo("fmt --all --check"));
     }
     if program::has("shellcheck", "the lints of the scripts")? {
-        let scripts = "shellcheck install.sh tests/bench/*.sh tests/node/files/bin/* tests/node/*/*.sh";
+        let scripts =
+            "shellcheck install.sh tests/bench/*.sh tests/hosts/*.sh tests/node/files/bin/* tests/node/*/*.sh";
         report.command("shellcheck", program::command("sh", root).args(["-c", scripts]));
     }
     if program::has("actionlint", "the lints of the workflows")? {

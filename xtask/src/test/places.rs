@@ -61,6 +61,9 @@ pub(super) const PLACES: &[Row] = {
         row("exhaustive", "statements", "", In(Searches)),
         // The search through git covers the same rules.
         row("konfidence-sdk", "git", "generated::apps::histories::", In(Simulations)),
+        row("konfidence-sdk", "git", "generated::apps::stories::v30", In(Simulations)),
+        row("konfidence-sdk", "git", "generated::apps::stories::v32", In(Simulations)),
+        row("konfidence-sdk", "git", "generated::apps::stories::v35_a_", In(Simulations)),
         // The part `searches` builds these with optimizations.
         row("konfidence-sdk", "git", "search::long::", Elsewhere),
         // It writes the data of a release.
@@ -68,6 +71,11 @@ pub(super) const PLACES: &[Row] = {
 
         // The other tests of its module run it as their child process.
         row("konfidence-registry", "registry", "cloud::pod", Elsewhere),
+        // It needs a token for a real host.
+        row("konfidence-registry", "registry", "hosts::given_host", Elsewhere),
+        row("konfidence-registry", "registry", "hosts::published_description", In(Git)),
+        row("konfidence-registry", "registry", "hosts::real_gitea", In(Git)),
+        row("konfidence-cli", "cli", "git::a_protected_branch", In(Git)),
 
         row("konfidence-sdk-impact", "real", "cases::", In(Forecast)),
         // It reads histories that docs/verification.md says how to render.

@@ -106,7 +106,13 @@ fn fingerprint(world: &World) -> u64 {
 
 /// Returns the world after `event`. `None`: that cannot happen.
 fn step(saved: &Saved, event: Event) -> Option<Result<World, String>> {
-    if !event.is_possible(&saved.facts, &saved.host) {
+    // Starting the controllers only to find that out would take a tenth of the search's time.
+    let lacks_subject = match event {
+        Event::Approve | Event::Consent => !saved.has_open_promotion(),
+        Event::Merge => !saved.host.has_open_pull_request(),
+        _ => false,
+    };
+    if lacks_subject || !event.is_possible(&saved.facts, &saved.host) {
         return None;
     }
     let world = World::restore(saved.clone());
@@ -133,23 +139,26 @@ fn in_parallel<T: Send>(items: impl Iterator<Item = T> + Send, work: impl Fn(T) 
 /// Tries every event in every state that fewer than `length` events lead to. Each state is tried once.
 ///
 /// A good version has to arrive from each of those states. For the states after them, that would triple the cost.
-fn explore(mut waiting: BTreeMap<u64, Vec<u8>>, length: usize) -> BTreeMap<u64, Node> {
+fn explore(mut waiting: BTreeMap<u64, (String, Vec<u8>)>, events: &[Event], length: usize) -> BTreeMap<u64, Node> {
     let nodes = Mutex::new(BTreeMap::new());
     let seen = Mutex::new(waiting.keys().copied().collect::<BTreeSet<_>>());
     for depth in 1..=length {
         let next = Mutex::new(BTreeMap::new());
-        in_parallel(waiting.into_iter(), |(key, packed)| {
+        in_parallel(waiting.into_iter(), |(key, (path, packed))| {
             let saved = unpack(&packed);
             let fault = World::restore(saved.clone()).run(|running| running.finish()).err();
-            let edges = Event::SEARCHED.into_iter().filter_map(|event| {
+            // The report comes only at the end, which may be hours away.
+            fault.as_ref().inspect(|fault| println!("{path}, and then no further fault: {fault}"));
+            let edges = events.iter().filter_map(|&event| {
                 let outcome = step(&saved, event)?.map(|world| {
                     let key = fingerprint(&world);
                     if seen.lock().unwrap().insert(key) && depth < length {
                         let packed = pack(&world.save());
-                        next.lock().unwrap().insert(key, packed);
+                        next.lock().unwrap().insert(key, (format!("{path} {event:?}"), packed));
                     }
                     key
                 });
+                outcome.as_ref().err().inspect(|fault| println!("{path} {event:?}: {fault}"));
                 Some((event, outcome))
             });
             let node = Node { fault, edges: edges.collect() };
@@ -161,10 +170,14 @@ fn explore(mut waiting: BTreeMap<u64, Vec<u8>>, length: usize) -> BTreeMap<u64, 
     nodes.into_inner().unwrap()
 }
 
-/// Judges every sequence of at most `length` events from each of `starts`.
-pub(super) fn every_sequence(starts: &[&Start], length: usize) -> Report {
+/// Judges every sequence of at most `length` of `events` from each of `starts`.
+pub(super) fn every_sequence(starts: &[&Start], events: &[Event], length: usize) -> Report {
     let worlds: Vec<_> = starts.iter().map(|start| World::restore(start.world())).collect();
-    let nodes = explore(worlds.iter().map(|world| (fingerprint(world), pack(&world.save()))).collect(), length);
+    let first = starts
+        .iter()
+        .zip(&worlds)
+        .map(|(start, world)| (fingerprint(world), (format!("{}:", start.name), pack(&world.save()))));
+    let nodes = explore(first.collect(), events, length);
     let mut report = Report::default();
     for (start, world) in starts.iter().zip(&worlds) {
         // By state, the number of sequences that lead to it, and the first of those.

@@ -5,8 +5,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use konfidence_sdk::git::{
-    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, MemoryGit, PullRequest, PullRequestState,
-    Remote,
+    Changes, Commit, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest, ListedPullRequest, LoggedCommit,
+    MemoryGit, PullRequest, PullRequestState, Remote,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +29,9 @@ pub(super) struct State {
     proposed: BTreeMap<String, (String, String)>,
     /// Whether the status `konfidence/gates` of a commit is green.
     pub(super) statuses: BTreeMap<String, bool>,
+    /// The description of that status.
+    #[serde(default)]
+    pub(super) descriptions: BTreeMap<String, String>,
     /// Whether the team's CI has yet to pass, so that no pull request is merged automatically.
     pub(super) awaits_ci: bool,
     /// Whether the next push to the main branch arrives without an answer. The host is then down.
@@ -36,6 +39,15 @@ pub(super) struct State {
     pub(super) is_down: bool,
     /// The changes of the main branch that the judge has not seen yet.
     pub(super) unjudged: Vec<(String, String, Writer)>,
+}
+
+impl State {
+    pub(super) fn has_open_pull_request(&self) -> bool {
+        let opened = self.operations.iter().filter(|operation| matches!(operation, Operation::Open { .. })).count();
+        let is_closed =
+            |number| self.operations.iter().any(|it| matches!(it, Operation::Close { number: own } if *own == number));
+        !(1..=opened as u64).all(is_closed)
+    }
 }
 
 #[derive(Default)]
@@ -96,11 +108,31 @@ impl Host {
         self.commit(&format!("{stage}/cart.yaml"), &format!("tag: {version}\n"), writer);
     }
 
+    /// Commits a file to a person's branch, opens its pull request unless it has one, and returns that.
+    pub(super) fn propose(&self, branch: &str, path: &str, text: &str) -> PullRequest {
+        let request = || ready(self.git.pull_request(&remote(), branch, None)).unwrap();
+        if request().is_some() {
+            self.git.commit(branch, path, text);
+        } else {
+            let (files, author) = ([(path.into(), text.into())].into(), "ben".into());
+            self.perform(Operation::Commit {
+                parent: self.main(),
+                branch: Some(branch.into()),
+                files,
+                author,
+                message: String::new(),
+            });
+            self.perform(Operation::Open { branch: branch.into() });
+        }
+        request().unwrap()
+    }
+
     /// Returns each open pull request whose status is green, with its stage and its version.
     pub(super) fn green_pull_requests(&self) -> Vec<(PullRequest, String, String)> {
         let known = self.state();
         let open = self.git.open_pull_requests().into_iter();
-        let green = open.filter(|request| known.statuses.get(&request.head) == Some(&true));
+        let ours = open.filter(|request| known.proposed.contains_key(&request.head));
+        let green = ours.filter(|request| known.statuses.get(&request.head) == Some(&true));
         green
             .map(|request| {
                 let (stage, version) = known.proposed[&request.head].clone();
@@ -202,5 +234,27 @@ impl Git for Host {
         self.answer()?;
         self.state().statuses.insert(commit.into(), are_open);
         Ok(())
+    }
+
+    async fn show_status(&self, remote: &Remote, request: &PullRequest, status: &GatesStatus) -> Result<(), GitError> {
+        self.show_gates(remote, &request.head, status.is_open).await?;
+        self.state().descriptions.insert(request.head.clone(), status.description.clone());
+        Ok(())
+    }
+
+    async fn list_pull_requests(&self, remote: &Remote) -> Result<Vec<ListedPullRequest>, GitError> {
+        let mut all = self.answer()?.list_pull_requests(remote).await?;
+        for listed in &mut all {
+            listed.branch.take_if(|branch| branch.starts_with("fork/"));
+        }
+        Ok(all)
+    }
+
+    async fn changes(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Option<Changes>, GitError> {
+        self.answer()?.changes(remote, commit, paths).await
+    }
+
+    async fn merged_by(&self, _: &Remote, _: &str) -> Result<Option<String>, GitError> {
+        Ok(Some("carla".into()))
     }
 }

@@ -11,6 +11,7 @@
 
 #![expect(clippy::redundant_closure_for_method_calls, reason = "a path to a method of `Running` has one lifetime only")]
 
+mod all_pull_requests;
 mod clusters;
 mod events;
 mod explore;

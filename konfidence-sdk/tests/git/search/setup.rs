@@ -30,7 +30,7 @@ fn file(settings: &Settings) -> String {
     let apps =
         "[{fields: [{file: '{stage}/{app}.yaml', path: tag, image: registry.example/cart}], argocd: argocd/cart}]";
     format!(
-        "project: shop\ngit: {{url: '{URL}'}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}",
+        "project: shop\ngit: {{url: '{URL}', gateAllPullRequests: true}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}",
         stages.collect::<String>()
     )
 }

@@ -10,7 +10,7 @@ use super::{explore, ready};
 
 #[test]
 fn every_single_event_is_safe() {
-    assert!(explore::every_sequence(&STARTS.each_ref(), 1).faults.is_empty());
+    assert!(explore::every_sequence(&STARTS.each_ref(), &Event::SEARCHED, 1).faults.is_empty());
 }
 
 #[test]

@@ -43,6 +43,13 @@ pub(super) struct Saved {
     pub(super) facts: Facts,
 }
 
+impl Saved {
+    pub(super) fn has_open_promotion(&self) -> bool {
+        let mut states = self.objects["vectorpromotions"].iter().map(|promotion| &promotion["status"]["state"]);
+        states.any(|state| state != "Succeeded" && state != "Superseded")
+    }
+}
+
 pub(super) struct World {
     pub(super) store: MemoryStore,
     pub(super) clock: Arc<ManualClock>,

@@ -1,10 +1,8 @@
 //! Promotion through Gitea with the real Argo CD and the real Flux. The steps are the scripts in `tests/node/git`.
 
 use std::path::PathBuf;
-use std::{env, fs, thread};
+use std::{env, thread};
 
-use konfidence_registry::GitProgram;
-use konfidence_sdk::git::{Remote, check_conformance};
 use real_apiserver::argocd::{self, ArgoCd, Programs};
 use real_apiserver::tools;
 
@@ -49,7 +47,6 @@ fn teams_promote_through_their_repositories() {
         for script in ["releases.sh argocd", "releases.sh flux", "impact.sh; tests/node/git/apps.sh"] {
             scope.spawn(move || run(&format!("tests/node/git/{script}")));
         }
-        the_program_conforms_on_gitea(&node);
     });
     run("tests/node/git/outage.sh shop-argocd shop-flux");
     thread::scope(|scope| {
@@ -69,16 +66,4 @@ fn whole_repositories_are_promoted_across_clusters() {
             }
         }
     });
-}
-
-fn the_program_conforms_on_gitea(node: &std::path::Path) {
-    run(
-        "source tests/node/git/common.sh; repository conformance; mkdir conformance; echo a >conformance/values.yaml; publish",
-    );
-    let mut remote = Remote::new("https://registry.test:3443/team/conformance.git", "main");
-    remote.credentials.password = fs::read_to_string(node.join("gitea/token")).unwrap().trim().into();
-    remote.credentials.provider = "gitea".into();
-    remote.credentials.ca = fs::read_to_string(env::var("REGISTRY_CA").unwrap()).unwrap();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(check_conformance(&GitProgram::default(), &remote)).unwrap();
 }
