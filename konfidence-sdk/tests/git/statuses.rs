@@ -38,6 +38,12 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
             "v1",
             "until a person confirms what it prunes",
         ),
+        (
+            json!({"operationState": {"phase": "Failed", "syncResult": {"revision": "f".repeat(40)}}}),
+            "v2",
+            "v1",
+            "has not been read yet",
+        ),
         (json!({"reconciledAt": "0"}), "v2", "v1", "to assess it"),
         (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
         (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),

@@ -123,6 +123,7 @@ pub(super) fn event(view: &View, release: &Release, standing: Standing, answer: 
     let stays_open = release.phase == Phase::Proposing && request.is_some_and(is_open);
     let has_arrived =
         state == Some(Merged) || answer.has_passed_through || agree(view, &answer.values, &release.values);
+    // A person's later commit may have been adopted while the host was not answering. A late word of the merge must not replace it.
     let is_followed = |last: &Release| {
         release.phase == Phase::Closing && last.is_adopted && !agree(view, &last.values, &release.replaced)
     };

@@ -190,7 +190,8 @@ impl<'a> ReleaseCheck<'a> {
 
     /// Returns whether it is known which values `commit` has.
     fn has_read(&self, commit: &str) -> bool {
-        self.release.commit.as_deref() == Some(commit) || self.revisions.is_some_and(|all| all.contains_key(commit))
+        self.release.commit.as_deref() == Some(commit)
+            || self.revisions.is_some_and(|all| matches!(all.get(commit), Some(Some(_))))
     }
 
     /// Returns whether `commit` is known to have the release's values.
