@@ -13,8 +13,9 @@ use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
-use super::watching::Watch;
+use super::watching::{Watch, with_all_components};
 use super::{eligibility, forms};
+use crate::evidence::ReleaseCheck;
 use crate::load::View;
 use crate::observe::image_name;
 use crate::record::Record;
@@ -65,9 +66,11 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
         entry.arrival = entry.arrival.or(committed.arrival.clone());
     }
     if let Some((watch, is_failing)) = watch.and_then(|watch| Some((watch, watch.is_failing?))) {
-        entry.failing = is_failing.then(|| failing_components(view, now));
-        let new = |cause: &String| Failure { since: to_the_second(now), cause: cause.clone() };
-        entry.failure = watch.own_failure.as_ref().map(|cause| entry.failure.take().unwrap_or_else(|| new(cause)));
+        if watch.own_failure.is_some() || !lacks_recovered_pod(view, record, &entry, now) {
+            entry.failing = is_failing.then(|| failing_components(view, now));
+            let new = |cause: &String| Failure { since: to_the_second(now), cause: cause.clone() };
+            entry.failure = watch.own_failure.as_ref().map(|cause| entry.failure.take().unwrap_or_else(|| new(cause)));
+        }
         entry.without_pods.clone_from(&committed.without_pods);
     }
     entry.active = None;
@@ -86,6 +89,16 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     ledger.sources.extend(record.sources.clone());
     ledger.trim(&view.wanted.vector);
     Some(ledger)
+}
+
+/// Returns whether a component whose pods have failed has no ready pod yet. Scaling it to zero is no recovery (V46).
+fn lacks_recovered_pod(view: &View, record: &Record, entry: &Entry, now: Timestamp) -> bool {
+    let (Some(_), Some(failing), Some(committed)) = (&entry.failure, &entry.failing, &record.committed) else {
+        return false;
+    };
+    let whole = with_all_components(view, committed);
+    let check = ReleaseCheck::new(&view.target, &whole, &record.charts, None, now);
+    !check.without_pods(failing.iter(), &view.observed).is_empty()
 }
 
 fn image_of(field: &GitField) -> &str {

@@ -40,7 +40,7 @@ pub(super) struct Watch {
     pub(super) has_failed: bool,
     /// Whether anything fails, so that the history of the branch is needed.
     pub(super) is_troubled: bool,
-    /// Whether a pod or a sync fails while this release is what runs. `None`: a cluster is lost, so that is not known.
+    /// Whether a pod or a sync fails while this release is what runs. `None`: its pods are not seen, so the last finding stays.
     pub(super) is_failing: Option<bool>,
     /// How the release's own pods or its own sync fail. That holds it in the next stage.
     pub(super) own_failure: Option<String>,
@@ -114,11 +114,14 @@ pub(super) fn watch(
     let is_unready_without_pods =
         !sees_pods && has_run && verdict.state >= State::Unhealthy && progress.0 != VectorDeployed;
     let is_own_fault = is_what_runs && (verdict.state > State::Applied || is_unready_without_pods);
+    // A crash also stops when another version replaces its pods, which says nothing in favour of the release.
+    let is_seen = drift.is_none() && verdict.state != State::Unknown;
+    let is_failing = is_troubled && (is_what_runs || failing_pods.is_some());
     let mut watch = Watch {
         progress,
         has_failed: failure.is_some(),
         is_troubled: is_troubled || drift.is_some(),
-        is_failing: loss.is_none().then_some(is_troubled && (is_what_runs || failing_pods.is_some())),
+        is_failing: (loss.is_none() && (is_failing || is_seen)).then_some(is_failing),
         own_failure: failing_pods.or(is_own_fault.then(|| verdict.text.clone())).map(|cause| foreign(&cause)),
         abort: None,
         changed_by_hand: drift.filter(|_| is_compared),
@@ -136,6 +139,12 @@ pub(super) fn watch(
     (record, Some(watch))
 }
 
+/// Returns a release with the same values that has changed every component, so that all of their pods count as its own.
+pub(super) fn with_all_components(view: &View, release: &Release) -> Release {
+    let changed = view.target.fields.iter().map(|field| field.component.clone()).collect();
+    Release { values: release.values.clone(), changed, ..Release::default() }
+}
+
 /// Notes which versions have had no pod yet (V49), and returns how the release's own pods fail, if they do.
 fn note_pods(view: &View, record: &Record, release: &mut Release, verdict: &Row, now: Timestamp) -> Option<String> {
     let has_run = release.phase == Phase::Running;
@@ -143,8 +152,7 @@ fn note_pods(view: &View, record: &Record, release: &mut Release, verdict: &Row,
     if !has_run && verdict.state != State::Running && verdict.state <= State::Applied {
         return None;
     }
-    let changed = view.target.fields.iter().map(|field| field.component.clone()).collect();
-    let whole = Release { values: release.values.clone(), changed, ..Release::default() };
+    let whole = with_all_components(view, release);
     let check = ReleaseCheck::new(&view.target, &whole, &record.charts, None, now);
     if !has_run && verdict.state == State::Running {
         release.without_pods = check.without_pods(release.changed.union(&release.without_pods), &view.observed);
