@@ -86,11 +86,14 @@ impl Withdrawal {
 }
 
 impl Entry {
+    fn is_withdrawn(&self) -> bool {
+        self.departure == Some(Departure::Withdrawn)
+    }
+
+    /// Counts one more departure. A withdrawn version stays withdrawn.
     fn depart(&mut self, departure: Departure) {
-        if self.departure != Some(Departure::Withdrawn) {
-            self.departure = Some(departure);
-            self.departures = self.departures.saturating_add(1);
-        }
+        self.departure = Some(if self.is_withdrawn() { Departure::Withdrawn } else { departure });
+        self.departures = self.departures.saturating_add(1);
     }
 }
 
@@ -99,7 +102,7 @@ pub fn is_withdrawn(stage: &impl Resource, vector: &str) -> bool {
     let Some(versions) = Versions::in_name(vector).filter(|_| stage.has(&IN_GIT)) else { return false };
     let history = VersionHistory::of(stage);
     let mut entries = versions.iter().filter_map(|(component, version)| history.entry(component, version));
-    entries.any(|entry| entry.departure == Some(Departure::Withdrawn))
+    entries.any(Entry::is_withdrawn)
 }
 
 impl VersionHistory {
@@ -162,7 +165,7 @@ impl VersionHistory {
             let new = || Entry { version: version.into(), ..Entry::default() };
             let mut entry = position.map_or_else(new, |position| entries.remove(position));
             // After a revert has been reverted, the stage's own rollback still has to find the version before both.
-            let is_taken_again = entry.departure == Some(Departure::Withdrawn);
+            let is_taken_again = entry.is_withdrawn();
             let departure = if is_taken_again { Departure::WithdrawnBefore } else { Departure::Withdrawn };
             entries[..position.unwrap_or(0)].iter_mut().for_each(|between| between.depart(departure));
             if is_taken_again {
@@ -186,12 +189,11 @@ impl VersionHistory {
             for (position, known) in earlier.iter().enumerate() {
                 let read = entries.iter().position(|entry| entry.version == known.version);
                 let mut kept = known.clone();
-                if position < returned_to.unwrap_or(0) || (read.is_none() && position < last_read) {
-                    kept.depart(Departure::Withdrawn);
-                } else if read.is_none() && has_gap {
-                    kept.depart(Departure::Unknown);
+                let is_removed = position < returned_to.unwrap_or(0) || (read.is_none() && position < last_read);
+                if !kept.is_withdrawn() && (is_removed || (read.is_none() && has_gap)) {
+                    kept.depart(if is_removed { Departure::Withdrawn } else { Departure::Unknown });
                 }
-                if read == Some(0) && kept.departure == Some(Departure::Withdrawn) {
+                if read == Some(0) && kept.is_withdrawn() {
                     kept.departure = Some(Departure::WithdrawnBefore);
                 }
                 match read {
@@ -257,6 +259,7 @@ mod tests {
             ("abab", "b~ a~"),
             ("ababa", "a~ b--"),
             ("abacb", "b~ c~ a~"),
+            ("abcba", "a b- c--"),
         ] {
             assert_eq!(shown(&of_log(log)), expected, "{log}");
         }
