@@ -14,7 +14,7 @@
 //! | `reports` | the conditions, from which delivery and users learn all that |
 //! | `ledger`, `arrival` | what the Stage shows of its versions, and of the commits that have brought them |
 //!
-//! A decision that changes the record does little else, so every push and every report follows from a stored record.
+//! A decision that changes the record does little else, so every push, abort and report follows from a stored record.
 
 mod arrival;
 mod eligibility;
@@ -108,26 +108,24 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
     let (record, unwritten) = writing::write(view, record, candidate.as_ref(), &objections, answer, now);
     let (record, watch) = watching::watch(view, record, answer, now);
     obstacles.extend(unreadable.into_iter().chain(unwritten));
-    // A release may have failed by the time its arrival is seen. Its revert follows from the record, so that is stored first.
-    let has_just_arrived = view.record.pending.is_some() && record.pending.is_none();
-    obstacles.extend(
-        watch.as_ref().and_then(|watch| watch.abort.clone()).filter(|_| !has_just_arrived).map(Obstacle::Abort),
-    );
+    obstacles.extend(watch.as_ref().and_then(|watch| watch.abort.clone()).map(Obstacle::Abort));
     if let Some(watch) = &watch {
         plan.wake_at(watch.next_look);
     }
 
-    if let Some(Obstacle::Abort(reason)) = obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_))) {
+    if record != view.record {
+        plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
+        plan.steps.extend(jobs::nudges(view, &record));
+    } else if let Some(Obstacle::Abort(reason)) =
+        obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_)))
+    {
         plan.steps.extend(abort(view, reason));
         // A retry may come before the next pass, and must find neither the same pull request nor the same rejection.
-        let mut record = writing::without_proposal(view).unwrap_or_else(|| view.record.clone());
+        let mut record = writing::without_proposal(view).unwrap_or(record);
         if let Some(rejected) = &view.source.rejected {
             record.rejected_offer.clone_from(&rejected.metadata.name);
         }
         plan.steps.extend((record != view.record).then(|| store(view, &record)));
-    } else if record != view.record {
-        plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
-        plan.steps.extend(jobs::nudges(view, &record));
     } else {
         jobs::ask(view, question, watch.as_ref().is_some_and(|watch| watch.is_troubled), now, &mut plan);
         // Without an answer, the histories that have led to a hold are not at hand, and the hold stays.
