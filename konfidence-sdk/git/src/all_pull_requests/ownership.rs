@@ -1,4 +1,4 @@
-//! Which Stages a pull request touches. That is judged by the paths of its files, because no manifest is rendered (V53).
+//! What a pull request does to each Stage (V53).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,8 +6,8 @@ use konfidence_sdk_core::internal::proposed::StageAddress;
 use konfidence_types::git::GitField;
 
 use crate::Changes;
+use crate::fields::owners::Owners;
 use crate::fields::{self, Values};
-use crate::glob::has_word;
 
 /// The files of one Stage on a branch.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,59 +37,6 @@ pub(super) struct Effects {
     pub(super) has_shared_files: bool,
 }
 
-/// Returns `file` and the folders above it, the nearest first. The root is empty.
-fn upwards(file: &str) -> impl Iterator<Item = &str> {
-    [file].into_iter().chain(file.rmatch_indices('/').map(|(end, _)| &file[..end])).chain([""])
-}
-
-/// The Stages of a branch, by each of their files and by each folder above those.
-struct Index<'a>(BTreeMap<&'a str, BTreeSet<&'a StageAddress>>);
-
-impl<'a> Index<'a> {
-    fn new(stages: &'a [StageFiles]) -> Self {
-        let mut index = BTreeMap::<_, BTreeSet<_>>::new();
-        for stage in stages {
-            for path in stage.fields.iter().flat_map(|field| upwards(&field.file)) {
-                index.entry(path).or_default().insert(&stage.address);
-            }
-        }
-        Self(index)
-    }
-
-    /// Returns the Stages whose own file this is: it is in a folder that only one stage uses, or it has a stage's name.
-    fn owners(&self, file: &str) -> Vec<&'a StageAddress> {
-        let may_be_in_root = |stage: &StageAddress| !self.0.contains_key(&*stage.landscape) && !file.contains('/');
-        let mut owners = Vec::new();
-        for (path, near) in upwards(file).filter_map(|path| Some((path, self.0.get(path)?))) {
-            let is_one_stage = near.iter().all(|stage| Some(&stage.landscape) == near.first().map(|it| &it.landscape));
-            if path == file {
-                // In a file that has the versions of several stages, only those versions count.
-                return near.iter().copied().filter(|_| is_one_stage).collect();
-            }
-            // Far from all fields, a word in a name means too little: `docs/prod-runbook.md` deploys nothing.
-            let is_named = |stage: &&StageAddress| match path {
-                "" if !may_be_in_root(stage) => file.split('/').rev().skip(1).any(|folder| folder == stage.landscape),
-                _ => has_word(file, &stage.landscape),
-            };
-            let named: Vec<_> = near.iter().copied().filter(is_named).collect();
-            if !named.is_empty() {
-                owners.extend(of_same_app(file, named));
-                break;
-            }
-            if is_one_stage && owners.is_empty() {
-                owners = of_same_app(file, near.iter().copied().collect());
-            }
-        }
-        owners
-    }
-}
-
-/// Returns those of `stages` whose app `file` names, or else all.
-fn of_same_app<'a>(file: &str, stages: Vec<&'a StageAddress>) -> Vec<&'a StageAddress> {
-    let named: Vec<_> = stages.iter().copied().filter(|stage| has_word(file, &stage.name)).collect();
-    if named.is_empty() { stages } else { named }
-}
-
 fn edit_of(stage: &StageFiles, changes: &Changes) -> Option<Edit> {
     let has_changed =
         |field: &&GitField| changes.before.contains_key(&field.file) || changes.after.contains_key(&field.file);
@@ -110,11 +57,11 @@ fn edit_of(stage: &StageFiles, changes: &Changes) -> Option<Edit> {
 
 /// Returns what `changes` do to the later ones of `stages`.
 pub(super) fn effects(stages: &[StageFiles], changes: &Changes) -> Effects {
-    let index = Index::new(stages);
+    let index = Owners::new(stages.iter().map(|stage| (&stage.address, &*stage.fields)));
     let mut effects = Effects::default();
     let mut touched = BTreeSet::new();
     for file in &changes.files {
-        let owners = index.owners(file);
+        let owners = index.of(file);
         effects.has_shared_files |= owners.is_empty();
         touched.extend(owners);
     }
@@ -143,33 +90,6 @@ mod tests {
             }
         };
         pairs.map(stage_files).collect()
-    }
-
-    #[test]
-    fn v53_a_file_belongs_to_a_stage_by_its_folder_or_its_name() {
-        for (pattern, file, expected) in [
-            ("envs/{stage}/{app}/values.yaml", "envs/prod/cart/secret.yaml", "prod/cart"),
-            ("envs/{stage}/{app}/values.yaml", "envs/prod/kustomization.yaml", "prod/cart prod/web"),
-            ("envs/{stage}/{app}/values.yaml", "envs/prod/new/values.yaml", "prod/cart prod/web"),
-            ("envs/{stage}/{app}/values.yaml", "envs/dev/cart/prod-mirror.yaml", "dev/cart"),
-            ("envs/{stage}/{app}/values.yaml", "envs/base/cart.yaml", ""),
-            ("envs/{stage}/{app}/values.yaml", "clusters/prod/web.yaml", "prod/web"),
-            ("envs/{stage}/{app}/values.yaml", "docs/prod-runbook.md", ""),
-            ("apps/{app}/values-{stage}.yaml", "apps/cart/values-prod.yaml", "prod/cart"),
-            ("apps/{app}/values-{stage}.yaml", "apps/cart/secrets.prod.yaml", "prod/cart"),
-            ("apps/{app}/values-{stage}.yaml", "apps/cart/values.yaml", ""),
-            ("apps/{app}/values-{stage}.yaml", "apps/cart/templates/product.yaml", ""),
-            ("apps/{app}/values-{stage}.yaml", "apps/new/values-prod.yaml", "prod/cart prod/web"),
-            ("{stage}/{app}.yaml", "prod/web-config.yaml", "prod/web"),
-            ("{stage}/{app}.yaml", "prod-runbook.md", ""),
-            ("{app}-{stage}.yaml", "cart-prod-secrets.yaml", "prod/cart"),
-            ("{stage}.yaml", "prod.yaml", "prod/cart prod/web"),
-            ("{app}.yaml", "cart.yaml", ""),
-        ] {
-            let stages = stages(pattern, "tag");
-            let owners = Index::new(&stages).owners(file).into_iter().map(|it| format!("{}/{}", it.landscape, it.name));
-            assert_eq!(owners.collect::<Vec<_>>().join(" "), expected, "{file} beside {pattern}");
-        }
     }
 
     #[test]

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit};
+use konfidence_sdk_core::internal::proposed::StageAddress;
 
 use super::forms;
 use super::release::link_to;
 use crate::exchange::Answer;
-use crate::glob::has_word;
+use crate::fields::owners::Owners;
 use crate::load::View;
 use crate::review::is_link;
 
@@ -24,13 +25,14 @@ pub(super) fn of(view: &View, answer: &Answer) -> Option<Arrival> {
     }
     let origin = answer.origin.as_ref()?;
     let mut config: BTreeSet<_> = origin.edited.as_ref()?.iter().collect();
+    let is_of_stage = is_of_stage(view);
     for logged in &origin.log {
         let is_origin = logged.id == origin.commit.id;
         config.extend(
             logged
                 .files
                 .iter()
-                .filter(|file| is_of_stage(view, file) && forms::of(view).may_configure(view, file, is_origin)),
+                .filter(|file| is_of_stage(file) && forms::of(view).may_configure(view, file, is_origin)),
         );
     }
     let others = origin
@@ -53,19 +55,16 @@ fn commit(view: &View, id: &str, author: &str, message: &str) -> Commit {
     commit
 }
 
-/// Returns whether `file` has no version, and reaches this stage alone. That is judged by its path: a shared base needs no promotion.
-fn is_of_stage(view: &View, file: &str) -> bool {
+/// Returns a test whether a file has no version, and reaches this stage alone. A shared base needs no promotion.
+fn is_of_stage(view: &View) -> impl Fn(&str) -> bool {
     let own = &view.target;
-    let mut others =
-        view.siblings.iter().filter_map(|sibling| sibling.target.as_ref()).filter(|other| other.branch == own.branch);
-    let is_own_folder =
-        |folder: &str| others.clone().flat_map(|other| &other.fields).all(|field| !is_below(&field.file, folder));
-    let mut folders = own.fields.iter().filter_map(|field| Some(field.file.rsplit_once('/')?.0));
-    let is_beside = folders.any(|folder| is_below(file, folder) && is_own_folder(folder));
-    let is_named = view.name().split('/').next().is_some_and(|stage| has_word(file, stage));
-    own.fields.iter().all(|field| field.file != file) && (is_beside || is_named || others.next().is_none())
-}
-
-fn is_below(file: &str, folder: &str) -> bool {
-    file.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
+    let others = view.siblings.iter().filter_map(|sibling| Some((&sibling.name, sibling.target.as_ref()?)));
+    let stages = others.filter(|(_, other)| other.branch == own.branch).chain([(&view.landscape, own)]);
+    let stages = Vec::from_iter(stages.map(|(landscape, target)| {
+        (StageAddress { project: String::new(), landscape: landscape.clone(), name: String::new() }, &*target.fields)
+    }));
+    move |file| {
+        let owners = Owners::new(stages.iter().map(|(address, fields)| (address, *fields))).of(file);
+        own.fields.iter().all(|field| field.file != file) && owners.iter().any(|it| it.landscape == view.landscape)
+    }
 }

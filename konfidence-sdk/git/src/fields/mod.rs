@@ -3,6 +3,7 @@
 pub(crate) mod discover;
 pub(crate) mod form;
 mod locate;
+pub(crate) mod owners;
 pub(crate) mod path;
 pub(crate) mod patterns;
 #[cfg(test)]
