@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use super::MAX_PULL_REQUESTS;
 use super::ownership::{self, Effects, StageFiles};
-use crate::{GatesStatus, Git, GitError, ListedPullRequest, PullRequest, Remote, fields};
+use crate::{GatesStatus, Git, GitError, ListedPullRequest, Remote, fields};
 
 /// Maximum number of heads that are read before statuses are written again.
 const HEADS_IN_A_ROUND: usize = 10;
 /// Maximum number of statuses that one round writes. GitHub takes eighty a minute.
 const STATUSES_IN_A_ROUND: usize = 25;
+/// The same for pull requests beyond the limit that are not known to be green. A flood must not use up the host's rate limit.
+const REFUSALS_IN_A_ROUND: usize = 2;
 
 /// A branch whose pull requests all get a status.
 #[derive(Clone, Debug, PartialEq)]
@@ -120,14 +122,10 @@ impl Survey {
         let mut count = 0;
         for listed in listed {
             let mut open = Open { branch: branch.clone(), listed, content: Content::NotRead };
-            let PullRequest { number, head, .. } = &open.listed.request;
+            let head = &open.listed.request.head;
             count += usize::from(!open.is_among(own));
             if count > MAX_PULL_REQUESTS && !open.is_among(own) {
                 self.faults.insert(format!("more than {MAX_PULL_REQUESTS} pull requests into {name} are open, so some are not examined; close some"));
-                // A flood must not use up the host's rate limit. One that has had a status must not stay green.
-                if count > 2 * MAX_PULL_REQUESTS && !self.shown.contains_key(number) {
-                    continue;
-                }
                 open.content = Content::BeyondLimit;
             } else if let Some(same) =
                 known.iter().find(|it| it.listed.request.head == *head && it.content != Content::BeyondLimit)
@@ -170,19 +168,22 @@ impl Survey {
 
     /// Writes the statuses that differ, beginning with those that close a green one.
     async fn show(&mut self, git: &dyn Git, open: &[Open], statuses: &BTreeMap<u64, GatesStatus>) {
-        let mut due: Vec<_> =
-            open.iter().filter_map(|open| Some((open, statuses.get(&open.listed.request.number)?))).collect();
-        due.sort_by_key(|(open, status)| {
-            let is_green = self.shown.get(&open.listed.request.number).is_some_and(|(_, shown)| shown.is_open);
-            (!is_green || status.is_open, open.content == Content::BeyondLimit)
+        let due = open.iter().filter_map(|open| {
+            let number = &open.listed.request.number;
+            let is_green = self.shown.get(number).is_some_and(|(_, shown)| shown.is_open);
+            Some((open, statuses.get(number)?, is_green))
         });
+        let mut due: Vec<_> = due.collect();
+        due.sort_by_key(|(open, status, is_green)| (!is_green || status.is_open, open.content == Content::BeyondLimit));
         let mut written = 0;
-        for (open, status) in due {
+        for (open, status, is_green) in due {
+            let is_refusal = open.content == Content::BeyondLimit && !is_green;
+            let limit = if is_refusal { REFUSALS_IN_A_ROUND } else { STATUSES_IN_A_ROUND };
             let (remote, request) = (&open.branch.remote, &open.listed.request);
             let wanted = (request.head.clone(), status.clone());
             let is_shown = self.shown.get(&request.number) == Some(&wanted);
             let needs_write =
-                if is_shown { !status.is_open && git.loses_statuses(remote) } else { written < STATUSES_IN_A_ROUND };
+                if is_shown { !status.is_open && !is_refusal && git.loses_statuses(remote) } else { written < limit };
             if !needs_write {
                 continue;
             }
