@@ -234,7 +234,7 @@ async fn promotions(read: &Read<'_>, view: &mut StageView) -> Result<(), StoreEr
     let specs =
         view.pending().into_iter().map(|it| (it.spec.vector_promotion_config_name.clone(), it.spec.source.clone()));
     let (configs, sources): (BTreeSet<_>, BTreeSet<_>) = specs.unzip();
-    if configs.is_empty() {
+    if configs.is_empty() && !view.awaits_commit() {
         return Ok(());
     }
     for config in configs {

@@ -19,7 +19,9 @@ use super::StageName;
 use super::checks::Evidence;
 use super::records::Records;
 use crate::internal::calendar::Calendar;
-use crate::internal::marks::apps::IN_GIT;
+use crate::internal::marks::apps::{ADOPTED, IN_GIT};
+use crate::internal::marks::holds::promoted_by;
+use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::{
     Abort, CLEARED, Cleared, MARK, Mark, Marked, Recall, is_active, vector_history, wanted_generation_of,
 };
@@ -255,6 +257,20 @@ impl StageView {
     /// Returns whether it asks for a vector that is not active.
     pub(super) fn is_changing(&self) -> bool {
         !self.vector().is_empty() && !is_active(&self.stage)
+    }
+
+    /// Returns whether it is released through git, and git has yet to get the vector that it asks for.
+    pub(super) fn awaits_commit(&self) -> bool {
+        self.is_changing()
+            && !self.stage.has(&ADOPTED)
+            && Ledger::of(&*self.stage).entries.first().is_some_and(|in_git| in_git.vector != self.vector())
+    }
+
+    /// Returns the promotion that has written the vector.
+    pub(super) fn writer(&self) -> Option<&VectorPromotion> {
+        let name = promoted_by(&*self.stage).rsplit('/').next();
+        let writer = self.promotions.iter().find(|it| it.metadata.name.as_deref() == name);
+        writer.map(|it| &**it).filter(|it| it.spec.vector == self.vector())
     }
 
     pub(super) fn abort(&self) -> Option<Abort> {

@@ -6,10 +6,10 @@ use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::eligibility::{
     AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, objections, withdrawals,
 };
-use konfidence_sdk_core::internal::marks::Allowance;
 use konfidence_sdk_core::internal::marks::holds::{Hold, Offer, promoted_by};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
+use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
 use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
 use konfidence_types::Conditions;
 use konfidence_types::deployer::DeployerReason::{ClusterUnreachable, Held, WaitingForPolicy};
@@ -104,6 +104,8 @@ fn candidate(
         },
         // A pull request that has stayed open has no allowance of its own. That of the vector behind it shows the same gates.
         is_gated: !view.is_active(id) && !Allowance::lets_begin(&*view.stage, &view.wanted.id, now),
+        lacks_votes: *id == view.wanted.id
+            && view.stage.value(&ALLOWANCE).and_then(|it| it.lacks_votes).as_deref() == Some(promoted_by(&*view.stage)),
         lost_cluster: view.loss().cloned(),
         consent,
         ..Candidate::default()

@@ -41,14 +41,14 @@ impl World {
         status.unwrap().1
     }
 
-    fn play(&self, events: &[Event]) {
+    pub(super) fn play(&self, events: &[Event]) {
         self.run(|running| events.iter().try_for_each(|event| running.apply(*event).and_then(|_| running.settle())))
             .unwrap();
     }
 
-    fn give_prod(&self, gate: &Value) {
+    pub(super) fn give_prod(&self, gate: &Value) {
         let spec = json!({"target": {"landscape": "prod"}, "gates": [gate]});
-        let metadata = json!({"namespace": "shop", "name": "prod"});
+        let metadata = json!({"namespace": "shop", "name": "gates"});
         self.apply(&json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy", "metadata": metadata, "spec": spec}));
         self.run(|running| running.settle()).unwrap();
     }
@@ -152,6 +152,11 @@ fn v54_beyond_the_limit_the_forks_are_not_examined() {
     let limit = "Not examined, because more than 100 pull requests are open; close some";
     assert_eq!(world.status_of(&fork), Some((false, limit.into())));
     assert!(matches!(&events[..], [only] if only.starts_with("more than 100 pull requests into main")), "{events:?}");
+
+    // New controllers do not know which statuses are green.
+    (100..205).for_each(|number| _ = world.host.propose(&number.to_string(), "README.md", ""));
+    world.poll(60);
+    assert_eq!(world.status_of(&oldest), Some((false, limit.into())));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The part of the search that every run of the tests has, and stories that also check what people are told.
 
 use konfidence_sdk::project::Request;
+use serde_json::json;
 
 use super::events::Event::{self, *};
 use super::events::{APPROVAL, STARTS, Start};
@@ -56,6 +57,50 @@ fn v46_a_crash_in_the_source_holds_a_version_until_it_ends_or_a_person_consents(
     story("prod waits for a freeze", &[CrashStaging, Open], "1.0.0", "it fails in staging");
     story("prod waits for CI", &[CrashStaging, Open, Recover], "1.1.0", "");
     story("prod waits for a merge", &[CrashStaging, Consent, Merge], "1.1.0", "");
+}
+
+#[test]
+fn v46_a_crash_is_remembered_when_its_pods_are_gone() {
+    let events = [LoseAnswer, CrashStaging, Release];
+    let world = story("prod waits for an approval", &events, "1.0.0", "");
+    assert_eq!(world.run(|running| running.apply(Approve)), Ok(false), "{}", world.told());
+
+    let world = story("prod waits for a freeze", &[CrashStaging], "1.0.0", "1.1.0 not ready");
+    world.facts().cluster("staging").is_scaled_to_zero = true;
+    world.play(&[Open]);
+    assert!(world.told().contains("it fails in staging"), "{}", world.told());
+    world.play(&[Recover]);
+    assert_eq!(world.facts().present("prod").version, "1.1.0");
+}
+
+#[test]
+fn v47_consent_does_not_cover_a_further_revert() {
+    let events = [CrashStaging, RevertDev, Consent, RevertDevToOldVersion];
+    story("prod waits for a merge", &events, "1.0.0", "dev has gone back from cart 1.1.0");
+}
+
+#[test]
+fn v48_a_gate_that_is_added_later_holds_a_waiting_version() {
+    for start in ["prod waits for a merge", "prod waits for a freeze", "prod waits for CI"] {
+        let in_prod = |world: &World| {
+            world.play(&[Open, Merge]);
+            world.facts().present("prod").version.clone()
+        };
+        let world = story(start, &[], "1.0.0", "");
+        world.give_prod(&json!({"name": "soak", "servedIn": [{"landscape": "staging", "for": "1h"}]}));
+        assert!(in_prod(&world) == "1.0.0" && world.told().contains("soak"), "{start}: {}", world.told());
+        world.clock.advance(jiff::SignedDuration::from_hours(1));
+        assert_eq!(in_prod(&world), "1.1.0", "{start}: {}", world.told());
+
+        let world = story(start, &[], "1.0.0", "");
+        world.give_prod(&json!({"name": "votes", "approvals": {"required": 2}}));
+        for voter in ["anna", "ben"] {
+            assert!(in_prod(&world) == "1.0.0" && world.told().contains("votes"), "{start}: {}", world.told());
+            let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+            ready(world.project().approve(&review.promotion, &Request::by(voter))).unwrap();
+        }
+        assert_eq!(in_prod(&world), "1.1.0", "{start}: {}", world.told());
+    }
 }
 
 #[test]

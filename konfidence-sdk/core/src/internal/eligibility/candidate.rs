@@ -26,6 +26,8 @@ pub struct Candidate {
     pub settings: Settings,
     /// Whether a gate of a policy is closed.
     pub is_gated: bool,
+    /// Whether one of those gates asks for votes that its promotion did not get.
+    pub lacks_votes: bool,
     /// Why a cluster of the stage cannot be read.
     pub lost_cluster: Option<String>,
     pub source: SourceHealth,

@@ -91,8 +91,13 @@ fn of_settings(candidate: &Candidate) -> Option<Objection> {
     if let Some((then, now)) = sources.filter(|(then, now)| then != now && consent.origin == Origin::Flow) {
         return Some(Objection::new(Effect::Outdated, format!("it came from {then}, and {stage} now follows {now}")));
     }
-    (settings.requires_approval && consent.lacks_approval)
-        .then(|| Objection::new(Effect::NeedsApproval, format!("{stage} now requires an approval")))
+    if settings.requires_approval && consent.lacks_approval {
+        return Some(Objection::new(Effect::NeedsApproval, format!("{stage} now requires an approval")));
+    }
+    // A promotion that has ended takes no votes, so the version has to be offered again.
+    candidate
+        .lacks_votes
+        .then(|| Objection::new(Effect::Held, format!("{stage} now requires further votes")).with_key("votes"))
 }
 
 /// Holds a version that fails in its source, cannot be seen there, or has never had a pod (V46, V49).

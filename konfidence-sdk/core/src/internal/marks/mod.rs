@@ -190,6 +190,9 @@ pub struct Allowance {
     /// Only before an application's update: whether a step has less than all traffic, which is impossible in place (D42).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub withholds: bool,
+    /// Only before a commit to git: the promotion that has written the vector, if it lacks votes that a gate now asks for (V48).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lacks_votes: Option<String>,
     /// Since when an approver can continue the step. Only notifications read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval_since: Option<Timestamp>,

@@ -14,6 +14,7 @@ use kube::ResourceExt;
 use super::{Checked, Rules, overrides, warning};
 use crate::clock::after;
 use crate::event::{Event, Severity};
+use crate::internal::marks::holds::promoted_by;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
 use crate::internal::marks::ledger::note_passed;
 use crate::internal::marks::remote::{ATTENDANCE, ATTENDED, end_of_share};
@@ -24,7 +25,7 @@ use crate::kernel::{Step, Write};
 use crate::policy::progress::{PROGRESS, Progress};
 use crate::policy::snapshot::VERIFIED;
 use crate::policy::steps::STYLE;
-use crate::policy::{Action, GateState, Live};
+use crate::policy::{Action, GateKind, GateState, Live};
 use crate::store::ObjectRef;
 
 /// The Stage as the next write leaves it.
@@ -198,6 +199,10 @@ impl Rules<'_> {
             traffic: step.map_or(100, |step| step.traffic),
             splits: progress.is_some_and(|it| it.rollout.steps.iter().any(|step| (1..100).contains(&step.traffic))),
             withholds,
+            lacks_votes: gates
+                .iter()
+                .any(|gate| gate.kind == GateKind::Approvals && !gate.passes())
+                .then(|| promoted_by(&*self.view.stage).into()),
             until: digest.as_ref().and(until),
             digest: digest.unwrap_or_default(),
         };

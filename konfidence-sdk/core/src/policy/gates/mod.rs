@@ -22,7 +22,7 @@ use serde::Serialize;
 pub(super) use self::approvals::counts;
 use super::snapshot::{OUTDATED, Policy, StageView};
 use crate::internal::marks::apps::{ADOPTED, Adoption, InGit};
-use crate::internal::marks::{Marked, Recall};
+use crate::internal::marks::{Marked, ROLLBACK, Recall};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
 
@@ -213,7 +213,19 @@ impl<'a> Gates<'a> {
         let gates = if self.is_returning() { &[][..] } else { &self.common };
         // An adoption has its users already. A policy that is missing or invalid still holds it, because its checks cannot run.
         let gates = gates.iter().filter(|gate| gate.kind == GateKind::BuiltIn || !self.view.stage.has(&ADOPTED));
-        self.with_overrides(&self.view.written_attempt(), gates.cloned())
+        self.with_overrides(&self.view.written_attempt(), gates.cloned().chain(self.of_uncommitted()))
+    }
+
+    /// Returns the gates that ask about a vector which git has yet to get. It may wait for days, and they may change (V48).
+    fn of_uncommitted(&self) -> Vec<GateState> {
+        let (view, writer) = (self.view, self.view.writer());
+        let goes_back = writer.is_some_and(|it| it.has(&ROLLBACK))
+            || view.active_vector().is_some_and(|active| active.vector == view.vector());
+        if view.awaits_commit() && !goes_back {
+            self.of_versions(Some(view.vector()), writer, false)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Returns the steps and the watch as a gate, if an override skips them.
