@@ -193,14 +193,29 @@ async fn published_description_of_github_fits() {
 
 #[tokio::test]
 async fn real_gitea_passes_the_suite() {
+    suite_on_gitea("{}").await;
+}
+
+#[tokio::test]
+async fn real_gitea_passes_it_with_fast_forwards_only() {
+    let settings = serde_json::json!({
+        "has_pull_requests": true, "allow_fast_forward_only_merge": true, "default_merge_style": "fast-forward-only",
+        "allow_merge_commits": false, "allow_squash_merge": false, "allow_rebase": false, "allow_rebase_explicit": false,
+    });
+    suite_on_gitea(&settings.to_string()).await;
+}
+
+async fn suite_on_gitea(settings: &str) {
     let home = tempfile::tempdir().unwrap();
     let script = r#"source "$0" "$1"; repository suite; mkdir conformance; echo a | tee conformance/values.yaml other.yaml
         publish; git push -q origin main:protected; protect protected '"konfidence/gates"' 0
+        api PATCH repos/team/suite "$2" >/dev/null
         echo "$url" >~/url.new; mv ~/url.new ~/url; read -r || true"#;
     let mut shell = Command::new("bash");
     shell
         .args(["-ec", script, concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/hosts/gitea.sh")])
-        .arg(tools::gitea().unwrap());
+        .arg(tools::gitea().unwrap())
+        .arg(settings);
     let mut gitea = shell.env("HOME", home.path()).stdin(std::process::Stdio::piped()).spawn().unwrap();
     let read = |name: &str| fs::read_to_string(home.path().join(name)).map(|text| text.trim().to_owned());
     while read("url").is_err() {

@@ -49,7 +49,7 @@ pub(super) fn show(cache: &ClusterCache, cluster: &str, head: &str, tags: &[(&st
         cache.put("Pod", json!({"metadata": metadata, "spec": spec, "status": status}));
     }
     for apps in tags.chunks(if shares { tags.len() } else { 1 }) {
-        let source = json!({"repoURL": URL, "targetRevision": "main"});
+        let source = json!({"repoURL": URL, "targetRevision": "main", "path": cluster});
         let resources: Value = apps
             .iter()
             .map(|(app, _)| json!({"group": "apps", "kind": "Deployment", "namespace": "shop", "name": app}))

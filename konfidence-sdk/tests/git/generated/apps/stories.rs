@@ -60,6 +60,18 @@ fn v31_an_adopted_failure_stays_and_goes_no_further() {
 }
 
 #[test]
+fn v23_an_adopted_failure_names_only_commits_that_its_applier_reads() {
+    let mut fleet = cart("");
+    for file in ["dev/base/config.yaml", "prod/base/config.yaml", "README.md"] {
+        fleet.host.git.commit("main", file, "changed");
+    }
+    fleet.release("dev/cart", "2-bad");
+    fleet.expect("dev/cart", "2-bad", "(change dev/base/config.yaml)");
+    let said = fleet.says("dev/cart");
+    assert!(!said.contains("prod/base") && !said.contains("README"), "{said}");
+}
+
+#[test]
 fn v31_an_adoption_that_fails_a_check_is_not_reverted() {
     let mut fleet = cart("");
     let checks = json!([{"name": "tests", "reported": {"users": ["ci"]}}]);
