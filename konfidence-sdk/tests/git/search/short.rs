@@ -193,6 +193,13 @@ fn v35_a_rollback_goes_to_a_version_that_was_overtaken_before_it_ran() {
 }
 
 #[test]
+fn v35_a_rollback_does_not_skip_the_version_that_waits_to_return() {
+    let world = story("prod waits for its sync", &[Recover, Hotfix, Approve], "1.1.1", "1.1.0 waits for merge");
+    let refusal = ready(world.project().roll_back("prod", "cart", None, &Request::by("anna").comment("slow")));
+    assert!(refusal.is_err_and(|why| why.to_string().contains("cart=1.1.0, which already waits")));
+}
+
+#[test]
 fn v41_the_failure_of_a_later_version_is_not_blamed_on_a_candidate() {
     let world = story("prod waits for an approval", &[ReleaseFailingHook], "1.0.0", "1.2.0 failed");
     let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);

@@ -79,6 +79,14 @@ impl<'a> Past<'a> {
             !is_rolled_back(self.stage, vector) && !is_withdrawn(self.stage, vector) && left != Some(vector)
         };
         let mut good = self.earlier().into_iter().filter(is_good);
+        let wanted = &*self.stage.spec.vector;
+        if left.is_some() && self.activated.iter().map(String::as_str).find(is_good) == Some(wanted) {
+            return Err(format!(
+                "its last good vector is {wanted}, which already waits for its commit or its merge; `konfidence status -n {}` \
+                 shows what holds it, and `--to` names an older one",
+                self.project
+            ));
+        }
         let Some(vector) = good.next() else {
             return Err(
                 "it remembers no earlier vector that was not rolled back; name one with `konfidence promote`".into()
