@@ -13,6 +13,8 @@ chart_images() {
         for name in report migrate; do node-image push "$REGISTRY/$project/$name:$tag" /bin/true busybox; done
     done
     node-image push "$web:late" '/bin/sh,-c,httpd -p 8080 -h /; sleep 30; exit 1' busybox index.html
+    node-image push "$web:unready" /bin/sleep,3600 busybox
+    node-image push "$web:unplaced" /bin/true busybox
     for name in web worker migrate; do node-image push "$REGISTRY/$project/$name:crashes" /bin/false busybox; done
 }
 
@@ -27,6 +29,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: {{ $name }}}
 spec: {replicas: {{ $replicas }}, selector: {matchLabels: {app: {{ $name }}}}, template: {metadata: {labels: {app: {{ $name }}}}, spec: {
+  {{ if eq (get $.Values $name).image.tag "unplaced" }}nodeSelector: {absent: node},{{ end }}
   imagePullSecrets: [{name: login}], containers: [{{ template "container" (get $.Values $name) }},
   env: [{name: BROKEN, value: "{{ (get $.Values $name).broken }}"}], readinessProbe: {tcpSocket: {port: 8080}}}]}}}
 {{- if $replicas }}

@@ -90,7 +90,8 @@ onboard() {
     [ -z "$(git log --author Konfidence)" ]
 }
 
-doctor() { konfidence doctor; }
+# An applier that is in the middle of a routine reconciliation confirms nothing.
+doctor() { await . konfidence doctor; }
 
 # A bot's commit reaches prod's pods, by one commit that changes one line. The other apps keep their pods.
 good() {
@@ -245,6 +246,36 @@ admission() {
         jq 'del(.status) | .metadata |= {namespace, name: "by-hand", annotations: {"konfidence.cloud/adoption": "{}"}}' |
         refuses "adoption from git.*$reserved" kubectl create -f -
     refuses "$reserved" kubectl -n "$project-prod-stage" annotate --overwrite stage "$app" 'konfidence.cloud/in-git={}'
+}
+
+# A freeze closes the status of a person's pull request, with the roles that the chart gives the controllers.
+persons_request() {
+    local head
+    grep -q gateAllPullRequests konfidence.yaml || { sed -i 's/provider: gitea/&, gateAllPullRequests: true/' konfidence.yaml; publish; setup; }
+    konfidence freeze landscape/prod -m stocktaking
+    git checkout -qb "by-hand-$app"
+    sed -i 's/[^ ]* # stays/v0 # stays/' "apps/$app/prod"/*
+    git commit -qam "Change $app"
+    git push -q origin HEAD
+    head=$(git rev-parse HEAD)
+    git checkout -q main
+    api POST "repos/team/$project/pulls" "{\"title\": \"By hand\", \"head\": \"by-hand-$app\", \"base\": \"main\"}" >/dev/null
+    await '"pending".*stocktaking' api GET "repos/team/$project/commits/$head/status"
+    konfidence unfreeze landscape/prod
+    await '"success".*v0 has not run in dev' api GET "repos/team/$project/commits/$head/status"
+}
+
+layout() {
+    local image
+    image=$(kubectl -n konfidence-system get deployments -o 'jsonpath={.items[0].spec.template.spec.containers[0].image}')
+    konfidence install --git --yes --image "$image" --set "layout=$app"
+}
+
+without_controllers() {
+    kubectl -n konfidence-system scale deployment --all --replicas 0
+    await 'the domain git does not run' sh -c '! konfidence doctor'
+    kubectl -n konfidence-system scale deployment --all --replicas 1
+    doctor
 }
 
 # Removes the project and its workloads, so that they do not slow later tests down.

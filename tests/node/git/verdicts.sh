@@ -50,6 +50,17 @@ pull() {
     is_reverted_for ImagePullBackOff
 }
 
+# The applier only says that it waits, and these releases stay under way.
+unready() {
+    konfidence push --image web=unready
+    await 'the pod web-.*readiness or startup probe' status
+}
+
+unplaced() {
+    konfidence push --image web=unplaced
+    await 'the pod web-.*node affinity/selector' status
+}
+
 hook() {
     konfidence push --image migrate=crashes --image cart=v2
     await 'aborted.*migrate' conditions dev

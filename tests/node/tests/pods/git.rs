@@ -9,7 +9,7 @@ use real_apiserver::tools;
 use crate::shell::run;
 
 /// A project, its applier, and its scenarios. The projects run side by side, because most of their time is waiting.
-const VERDICTS: [&str; 8] = [
+const VERDICTS: [&str; 10] = [
     "argo-late argocd late",
     "argo-jobs argocd good without_pods hook colleague",
     "argo-pods argocd pull crash stateful",
@@ -18,6 +18,8 @@ const VERDICTS: [&str; 8] = [
     "flux-from valuesFrom good hook",
     "flux-pull valuesFrom pull crash",
     "flux-pods values crash",
+    "flux-wait values unready",
+    "flux-node values unplaced",
 ];
 
 /// A project with a whole repository, and its steps after the set-up. Each runs with both appliers.
@@ -32,7 +34,7 @@ pub(crate) fn programs() -> (Programs, PathBuf) {
     (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47
+/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47, V53, V55
 #[test]
 #[ignore = "runs on a node"]
 fn teams_promote_through_their_repositories() {
@@ -42,6 +44,9 @@ fn teams_promote_through_their_repositories() {
     run(&format!("tests/node/git/host.sh {}; tests/node/git/second-cluster.sh server flux argocd", gitea.display()));
     run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES --no-registry");
     whole_repositories_are_promoted_across_clusters();
+    // These steps change the installation, so no other project runs beside them.
+    let steps = "persons_request:cart layout:separate persons_request:web layout:combined without_controllers";
+    run(&format!("tests/node/git/repository.sh roles flux deploy onboard {steps} remove"));
     run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES");
     thread::scope(|scope| {
         for script in ["releases.sh argocd", "releases.sh flux", "impact.sh; tests/node/git/apps.sh"] {
