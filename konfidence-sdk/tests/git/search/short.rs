@@ -200,6 +200,16 @@ fn v35_a_rollback_does_not_skip_the_version_that_waits_to_return() {
 }
 
 #[test]
+fn v33_the_version_of_an_overtaken_rollback_needs_an_approval_like_any_other() {
+    let world = story("prod waits for its sync", &[RollBack, AddStage, Hotfix], "1.1.1", "1.1.1 deploying");
+    let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+    assert!(review.vector.ends_with("=1.0.0") && review.warnings.concat().contains("1.1.1"), "{review:#?}");
+    assert_eq!(world.host.open_pull_requests(), 0);
+    world.play(&[Approve, Merge]);
+    assert_eq!(world.facts().present("prod").version, "1.0.0");
+}
+
+#[test]
 fn v41_the_failure_of_a_later_version_is_not_blamed_on_a_candidate() {
     let world = story("prod waits for an approval", &[ReleaseFailingHook], "1.0.0", "1.2.0 failed");
     let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
