@@ -60,9 +60,8 @@ fn is_of_stage(view: &View) -> impl Fn(&str) -> bool {
     let own = &view.target;
     let others = view.siblings.iter().filter_map(|sibling| Some((&sibling.name, sibling.target.as_ref()?)));
     let stages = others.filter(|(_, other)| other.branch == own.branch).chain([(&view.landscape, own)]);
-    let stages = Vec::from_iter(stages.map(|(landscape, target)| {
-        (StageAddress { project: String::new(), landscape: landscape.clone(), name: String::new() }, &*target.fields)
-    }));
+    let address = |name: &String| StageAddress { project: String::new(), landscape: name.clone(), name: String::new() };
+    let stages: Vec<_> = stages.map(|(landscape, target)| (address(landscape), &*target.fields)).collect();
     move |file| {
         let owners = Owners::new(stages.iter().map(|(address, fields)| (address, *fields))).of(file);
         own.fields.iter().all(|field| field.file != file) && owners.iter().any(|it| it.landscape == view.landscape)

@@ -88,15 +88,13 @@ mod tests {
             ("{app}.yaml", "cart.yaml", ""),
         ] {
             let pairs = ["dev", "prod"].into_iter().flat_map(|stage| ["cart", "web"].map(|app| (stage, app)));
-            let stages = Vec::from_iter(pairs.map(|(stage, app)| {
+            let stage_of = |(stage, app): (&str, &str)| {
                 let file = pattern.replace("{stage}", stage).replace("{app}", app);
+                let fields = json!([{"component": app, "file": file, "path": "tag"}]);
                 let address = StageAddress { project: "shop".into(), landscape: stage.into(), name: app.into() };
-                (
-                    address,
-                    serde_json::from_value::<Vec<GitField>>(json!([{"component": app, "file": file, "path": "tag"}]))
-                        .unwrap(),
-                )
-            }));
+                (address, serde_json::from_value::<Vec<GitField>>(fields).unwrap())
+            };
+            let stages: Vec<_> = pairs.map(stage_of).collect();
             let owners = Owners::new(stages.iter().map(|(address, fields)| (address, &fields[..])));
             let owners = owners.of(file).into_iter().map(|it| format!("{}/{}", it.landscape, it.name));
             assert_eq!(owners.collect::<Vec<_>>().join(" "), expected, "{file} beside {pattern}");
