@@ -268,8 +268,11 @@ impl World {
         let present = facts.present("prod").version.clone();
         // After a failed release has been reverted, a rollback may only confirm that.
         if version != present {
-            judge::judge_way_back(&facts, "prod", &version)?;
-            facts.rollback = Some((version, facts.now));
+            // The command cannot know of a commit that the controllers have not read. Its rollback must not replace that one.
+            if facts.present("prod").at <= facts.observed {
+                judge::judge_way_back(&facts, "prod", &version)?;
+            }
+            facts.rollback = Some((version, facts.observed));
         }
         facts.refused.insert(present);
         Ok(true)

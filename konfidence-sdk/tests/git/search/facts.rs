@@ -90,7 +90,7 @@ pub(super) struct Facts {
     pub(super) approvals: Vec<Approval>,
     /// The stage that has a policy with a freeze, and whether that is in force.
     pub(super) freeze: Option<(String, bool)>,
-    /// The version to which a person has asked prod to roll back, and when.
+    /// The version to which a person has asked prod to roll back, and the last moment of which they could know.
     pub(super) rollback: Option<(String, Moment)>,
     /// The versions that a person has rejected or rolled back.
     pub(super) refused: BTreeSet<String>,

@@ -101,9 +101,11 @@ pub(super) fn judge_way_back(facts: &Facts, stage: &str, version: &str) -> Resul
 pub(super) fn judge_write(facts: &Facts, stage: &str, version: &str) -> Result<(), String> {
     let present = facts.present(stage);
     if let Some((_, asked_at)) = facts.rollback.as_ref().filter(|(to, _)| stage == "prod" && to == version) {
-        let is_overtaken = present.writer == Writer::Person && present.at > *asked_at;
-        // A person may have approved the same version as an ordinary release since.
-        let is_overtaken = is_overtaken && !open_objections(facts, stage, version).is_empty();
+        // A person may since have reverted their own commit, or have approved the same version as an ordinary release.
+        let left = facts.changes(stage).into_iter().rfind(|change| change.at <= *asked_at);
+        let is_overtaken = present.writer == Writer::Person
+            && left.is_none_or(|left| left.version != present.version)
+            && !open_objections(facts, stage, version).is_empty();
         return if is_overtaken { Err("a rollback replaces a person's later commit".into()) } else { Ok(()) };
     }
     let has_failed = facts.run(stage, &present.version).crashes_since.is_some();
