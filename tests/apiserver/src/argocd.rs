@@ -1,4 +1,4 @@
-//! A real Argo CD: its application controller, its repo server and Redis.
+//! A real Argo CD: its controllers, its repo server and Redis.
 //!
 //! The controller serves its metrics on every address, so start it only inside a network namespace. That also makes the
 //! fixed ports here free.
@@ -15,7 +15,7 @@ use crate::{Error, Role, Server, tools};
 
 const REDIS: &str = "redis-server=8.8.0";
 
-/// The built programs and the definitions of Application and AppProject.
+/// The built programs and the definitions of their kinds.
 #[derive(Clone, Debug)]
 pub struct Programs {
     directory: PathBuf,
@@ -42,7 +42,8 @@ pub fn build() -> Result<Programs, Error> {
         list.current_dir(&module).args(["list", "-m", "-f={{.Dir}}", "github.com/argoproj/argo-cd/v3"]);
         let source = PathBuf::from(run(&mut list)?.trim()).join("manifests/crds");
         let read = |name: &str| fs::read_to_string(source.join(name)).map_err(Error::file(format!("read {name}")));
-        let text = [read("application-crd.yaml")?, read("appproject-crd.yaml")?].join("---\n");
+        let text = [read("application-crd.yaml")?, read("applicationset-crd.yaml")?, read("appproject-crd.yaml")?]
+            .join("---\n");
         fs::write(&definitions, text).map_err(Error::file(format!("write {}", definitions.display())))?;
     }
     Ok(Programs { directory, redis: tools::install(REDIS)?.join("redis-server") })
@@ -64,7 +65,7 @@ impl ArgoCd {
         Self::start_with(programs, &server.binaries().kubectl(), &server.kubeconfig(Role::Admin), folder, "")
     }
 
-    /// As [`start`](Self::start), on the server of `kubeconfig` and for the Applications of every namespace. `kubectl`, and
+    /// As [`start`](Self::start), on the server of `kubeconfig` and for the Applications of every namespace and for `ApplicationSet`s. `kubectl`, and
     /// for their sources `kustomize` and `helm`, have to be in `$PATH`.
     ///
     /// # Errors
@@ -101,6 +102,7 @@ impl ArgoCd {
             "wait",
             "--for=condition=Established",
             "crd/applications.argoproj.io",
+            "crd/applicationsets.argoproj.io",
             "crd/appprojects.argoproj.io",
         ])?;
 
@@ -124,7 +126,7 @@ impl ArgoCd {
             "argocd-repo-server --address=127.0.0.1 --port=8081 --metrics-address=127.0.0.1 --disable-tls";
         let controller =
             "argocd-application-controller --namespace=argocd --repo-server=127.0.0.1:8081 --repo-server-plaintext";
-        let processes = vec![
+        let mut processes = vec![
             start("redis", &programs.redis, "--bind 127.0.0.1 --port 6379 --save ")?,
             start("repo-server", &argocd, &format!("{repo_server} --redis=127.0.0.1:6379"))?,
             // Argo CD's default port for metrics is 8082, which Traefik uses on the node.
@@ -134,6 +136,11 @@ impl ArgoCd {
                 &format!("{controller} --redis=127.0.0.1:6379 --metrics-port=8182"),
             )?,
         ];
+        if !namespaces.is_empty() {
+            let line = "argocd-applicationset-controller --namespace=argocd --argocd-repo-server=127.0.0.1:8081 --repo-server-plaintext \
+                        --metrics-addr=0 --probe-addr=0 --webhook-addr=127.0.0.1:8183";
+            processes.push(start("applicationset-controller", &argocd, line)?);
+        }
         Ok(Self { _processes: processes })
     }
 }
