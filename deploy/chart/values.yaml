@@ -25,6 +25,9 @@ domains:
     # Where projects with `components` store vectors, such as "registry.example/{project}": one prefix, or a list. It also
     # turns on assembly. Projects with `apps` need none.
     registry: []
+    # Lets the controllers create the Stages of new apps. Admission (rights.enforce) confines that permission to the projects
+    # that were set up with `konfidence setup --auto-join`.
+    autoJoin: false
   promotion:
     enabled: true
   landscape:

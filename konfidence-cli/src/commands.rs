@@ -53,6 +53,7 @@ enum Command {
     Install(admin::Install),
     Init(Box<application::Init>),
     Setup(admin::Setup),
+    Teardown(admin::Teardown),
     Ci(ci::Ci),
     Render(application::Render),
     Push(application::Push),
@@ -94,6 +95,8 @@ enum Command {
     ///
     /// With stage/NAME it ends a suspension, and applies the stage's vector again, which undoes changes by hand.
     ///
+    /// With APP --to STAGE it continues the app's promotions if those are suspended, and otherwise a revert that waits for you.
+    ///
     /// With plan/NAME or run/NAME this is `konfidence upgrade resume`.
     Resume(configs::SuspensionArgs),
     Vector(vector::Vector),
@@ -116,6 +119,7 @@ impl Command {
             Self::Init(command) => Box::pin(command.run()).await,
             Self::Install(command) => Box::pin(command.run()).await,
             Self::Setup(command) => Box::pin(command.run()).await,
+            Self::Teardown(command) => Box::pin(command.run()).await,
             Self::Ci(command) => command.run().await,
             Self::Render(command) => command.run().await,
             Self::Push(command) => Box::pin(command.run()).await,

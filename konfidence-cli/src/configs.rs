@@ -6,6 +6,7 @@ use konfidence_types::VectorPromotionConfig;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
@@ -20,6 +21,9 @@ pub(crate) struct ConfigArgs {
     config: String,
 
     #[command(flatten)]
+    app: AppArgs,
+
+    #[command(flatten)]
     result: ResultArgs,
 }
 
@@ -29,6 +33,9 @@ pub(crate) struct SuspensionArgs {
     /// The config, template/NAME, or stage/NAME
     #[arg(value_name = "CONFIG", value_parser = suspendable)]
     config: Subject,
+
+    #[command(flatten)]
+    app: AppArgs,
 
     #[command(flatten)]
     result: ResultArgs,
@@ -46,15 +53,25 @@ fn suspendable(text: &str) -> Result<Subject, String> {
 
 impl SuspensionArgs {
     /// Runs `konfidence suspend` or `konfidence resume`.
-    pub(crate) async fn run(self, is_suspended: bool) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self, is_suspended: bool) -> Result<(), Failure> {
+        self.app.locate(&mut self.config)?;
+        if self.app.to.is_some() && (is_suspended || self.is_app_suspended().await?) {
+            self.config.kind = Kind::Configs;
+        }
         match self.config.kind {
             Kind::Templates => request::set_suspended(&self.result, &self.config.name, is_suspended).await,
             Kind::Stages => self.run_on_stage(is_suspended).await,
             _ => {
-                let config = ConfigArgs { config: self.config.name, result: self.result };
+                let config = ConfigArgs { config: self.config.name, app: self.app, result: self.result };
                 if is_suspended { config.suspend().await } else { config.resume().await }
             }
         }
+    }
+
+    async fn is_app_suspended(&self) -> Result<bool, Failure> {
+        let cluster = self.result.cluster.connect().await?;
+        let config = cluster.api::<VectorPromotionConfig>().get_opt(&self.app.config(&self.config.name)).await?;
+        Ok(config.is_some_and(|config| config.spec.suspend == Some(true)))
     }
 
     async fn run_on_stage(&self, is_suspended: bool) -> Result<(), Failure> {
@@ -107,14 +124,16 @@ impl ConfigArgs {
 
     fn hinted(&self, failure: Failure) -> Failure {
         match failure {
-            Failure::NotFound(why) => Failure::NotFound(format!("{why}; for a stage, write stage/{}", self.config)),
+            Failure::NotFound(why) if self.app.to.is_none() => {
+                Failure::NotFound(format!("{why}; for a stage, write stage/{}", self.config))
+            }
             other => other,
         }
     }
 
     async fn connect(&self) -> Result<(Cluster, Key<VectorPromotionConfig>), Failure> {
         let cluster = self.result.cluster.connect().await?;
-        let key = Key::new(&cluster.namespace, &self.config);
+        let key = Key::new(&cluster.namespace, self.app.config(&self.config));
         Ok((cluster, key))
     }
 }

@@ -104,7 +104,7 @@ impl Dev {
     }
 
     pub(crate) fn for_git() -> Result<Self, Failure> {
-        Self::of_line("dev --listen 127.0.0.1:0 --simulate-git --git-plain --git-interval 2")
+        Self::of_line("dev --listen 127.0.0.1:0 --simulate-git --git-plain --git-interval 2 --git-auto-join")
     }
 
     pub(crate) fn with_trial(self, trial: Trial, console: ConsoleArgs) -> Self {

@@ -10,6 +10,7 @@ use konfidence_types::catalogue;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say_lines};
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::upgrade::SettingsArgs;
 use crate::{hints, name, wording};
@@ -31,6 +32,9 @@ pub(crate) struct Explain {
     #[arg(value_parser = name::text)]
     subject: String,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// Print the explanation as data
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
@@ -47,7 +51,10 @@ pub(crate) struct Explain {
 
 impl Explain {
     /// Runs the command.
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        if let Some(stage) = &self.app.to {
+            self.subject = format!("stage/{stage}/{}", self.subject);
+        }
         let subject = &*self.subject;
         let (kind, name) = subject.split_once('/').map_or((None, subject), |(kind, name)| (Some(kind), name));
         let is_stage = kind.is_some_and(|kind| Kind::parse(kind) == Ok(Kind::Stages));

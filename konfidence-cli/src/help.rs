@@ -7,7 +7,10 @@ use clap::Command;
 /// Each heading with its commands. A test sees to it that none is missing.
 const GROUPS: [(&str, &[&str]); 8] = [
     ("Everyday commands", &["impact", "push", "status", "diff", "approve", "reject", "rollback", "history", "explain"]),
-    ("Set-up commands", &["install", "init", "setup", "doctor", "render", "secrets", "cluster", "ci", "detach"]),
+    (
+        "Set-up commands",
+        &["install", "init", "setup", "doctor", "render", "secrets", "cluster", "ci", "detach", "teardown"],
+    ),
     ("Rollout commands", &["preview", "pause", "continue", "abort", "retry"]),
     ("Gate commands", &["freeze", "unfreeze", "override", "report", "lift"]),
     ("Flow commands", &["promote", "release", "suspend", "resume", "publish", "get", "vector", "notify"]),

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, complain, data, say_lines, version};
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::policy::Subject;
 
@@ -55,6 +56,9 @@ pub(crate) struct History {
     #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]))]
     stage: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// Only what was promoted since a time, a date, or an age such as 7d; without an offset a time is in UTC
     #[arg(long, value_name = "TIME", value_parser = when)]
     since: Option<When>,
@@ -84,7 +88,8 @@ struct Row<'a> {
 }
 
 impl History {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.stage)?;
         let cluster = self.cluster.connect().await?;
         let unit = match self.stage.kind {
             Kind::Orders => Unit::order(&cluster.namespace, &self.stage.name),

@@ -83,6 +83,13 @@ pub(crate) fn vector_or_version(text: &str) -> Result<String, String> {
     vector(text).map_err(|why| format!("{why}; or a version alone that has a digit, such as 1.0.0"))
 }
 
+/// Parses `STAGE=VALUE`.
+#[cfg(feature = "full")]
+pub(crate) fn for_stage(option: &str) -> Result<(String, String), String> {
+    let (stage, value) = option.split_once('=').ok_or("it has to begin with a stage, as in prod=…")?;
+    Ok((namespace(stage)?, text(value)?))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use clap::Args;
 use futures::TryFutureExt;
 use konfidence_sdk::git::project::versions_in_name;
+use konfidence_sdk::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::{Endorsed, Request};
-use konfidence_sdk::promotion::awaits_clearance;
-use konfidence_sdk::store::Key;
+use konfidence_sdk::promotion::{Phase, awaits_clearance};
+use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
@@ -17,6 +18,7 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
 use crate::git::candidate::CandidateArgs;
+use crate::git::naming::{AppArgs, vector_of};
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 use crate::policy::{self, Subject};
@@ -135,6 +137,9 @@ pub(crate) struct Retry {
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     name: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// With stage/NAME: accept the findings that have stopped its vector, by the hash that the abort names; for approvers
     #[arg(long, value_name = "HASH", value_parser = name::text)]
     accept: Option<String>,
@@ -144,14 +149,27 @@ pub(crate) struct Retry {
 }
 
 impl Retry {
+    /// With `--to`, returns the app's last promotion if that has ended before it reached the Stage, as a rejected one has.
+    async fn ended_promotion(&self, cluster: &Cluster) -> Result<Option<String>, Failure> {
+        let Some(stage) = &self.app.to else { return Ok(None) };
+        let query = Query::within(&cluster.namespace).by(PROMOTIONS_BY_TARGET, format!("{stage}/{}", self.name.name));
+        let last = cluster.store.list(&query).await?.items.into_iter().max_by_key(|promotion| promotion.spec.sequence);
+        let has_failed = |phase: Phase| phase.is_terminal() && phase != Phase::Succeeded;
+        Ok(last.filter(|last| has_failed(Phase::of_promotion(last))).map(|last| last.name_any()))
+    }
+
     /// Runs the command.
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.name)?;
         if self.accept.is_some() && self.name.kind != Kind::Stages {
             let message =
                 format!("--accept is for a stage, and {} names a promotion: write stage/NAME", self.name.name);
             return Err(Failure::Usage(message));
         }
         let cluster = self.outcome.result.cluster.connect().await?;
+        if let Some(name) = self.ended_promotion(&cluster).await? {
+            self.name = Subject { kind: Kind::Promotions, name, landscape: None };
+        }
         if self.name.kind == Kind::Stages {
             return policy::retry(&cluster, &self.name, self.accept.as_deref(), &self.outcome).await;
         }
@@ -174,6 +192,9 @@ pub(crate) struct Promote {
     #[arg(value_parser = name::config)]
     config: String,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// The vector, `<host>/<path>:<version>` or `<repository>//<component>:<version>`, or a version alone
     /// of the component that the flow carries
     #[arg(value_parser = name::vector_or_version)]
@@ -189,8 +210,12 @@ pub(crate) struct Promote {
 
 impl Promote {
     /// Runs the command.
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
+        if self.app.to.is_some() {
+            self.vector = vector_of(&cluster, &self.config, None, &self.vector).await?;
+            self.config = self.app.config(&self.config);
+        }
         let key = Key::new(&cluster.namespace, &self.config);
         // A user who may not read the rest of the project gets no warning.
         let resolved = cluster.promotions().resolve_vector(&key, &self.vector).await;

@@ -94,18 +94,57 @@ konfidence setup --yes; konfidence get configs | grep old-to-prod
 konfidence setup --yes --prune
 echo "left:" $(konfidence get configs -o name | sed 's,.*/,,') $(git -C ~/remote rev-list --all --count)"#;
 
+/// Runs a script in an empty home folder, and returns what it has printed.
+fn run_script(script: &str) -> String {
+    let home = tempfile::tempdir().expect("a folder");
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
+    let mut shell = std::process::Command::new("bash");
+    shell.args(["-exc", script]).current_dir(&home).env_clear().env("HOME", home.path());
+    run(shell.env("PATH", format!("{}:{}", programs.display(), tools::path().display()))).ok()
+}
+
 /// V28
 #[test]
 fn a_trial_spares_the_remote_and_only_prune_removes_an_app() {
     if !tools::has(&["git"], "a trial of apps") {
         return;
     }
-    let home = tempfile::tempdir().expect("a folder");
-    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
-    let mut shell = std::process::Command::new("bash");
-    shell.args(["-exc", TRIAL]).current_dir(&home).env_clear().env("HOME", home.path());
-    let printed = run(shell.env("PATH", format!("{}:{}", programs.display(), tools::path().display()))).ok();
+    let printed = run_script(TRIAL);
     assert!(printed.ends_with("left: cart-to-dev cart-to-prod new-to-dev web-to-dev web-to-prod 1\n"), "{printed}");
+}
+
+const FIRST_STEPS: &str = r#"
+git config --global user.name shop; git config --global user.email shop@example.com
+git init -q -b main team; cd team; git remote add origin "$HOME/remote"; mkdir dev qa prod
+printf '%s:\n  tag: v1 # {"$imagepolicy": "a:b"}\n' api ui | tee {dev,qa,prod}/{a,b,c,d,e,cart}.yaml
+git add .; git commit -qm begin
+for stage in dev qa prod; do sed -i 2s/v1/v2/ $stage/cart.yaml; git commit -qam release; done
+konfidence init | grep -F "6 apps in dev, qa, prod (2 promotions in the history, 0 warnings)"
+konfidence try | grep -F "konfidence try '{stage}/{app}.yaml' --stages dev,qa,prod"
+git clone -q --depth 1 "file://$PWD" ~/shallow; (cd ~/shallow; konfidence init |& grep 'shallow clone of depth 1')
+konfidence init '{stage}/{app}.yaml' --from dev=prod |& grep 'comes before dev'
+konfidence init '{stage}/{app}.yaml' --stages dev,qa,prod --from prod=dev
+sed -i 's/from: dev/&, approvals: 2, checks: [{name: errors, for: 1m, prometheus: {server: main, query: up, max: 1}}]/' konfidence.yaml
+konfidence try --console off &>~/log & trap 'kill %1; cat ~/log' EXIT
+until grep -q ^ready ~/log; do kill -0 %1; sleep 0.1; done
+git diff --exit-code; eval "$(grep -E '^  (cd|export) ' ~/log)"
+until grep -s '^6 apps are the same' ~/seen; do ((SECONDS < 600)); konfidence status >>~/seen; done
+[ -z "$(grep -E 'failed|does not exist' ~/seen)" ]
+sed -i s/v2/v3/ dev/cart.yaml; git commit -qam release; git push -q
+until konfidence approve cart --to prod --version v3; do ((SECONDS < 600)); sleep 1; done
+konfidence approve cart --to prod --version v3 --as alice --wait
+git pull -q; grep 'v3$' prod/cart.yaml; grep imagepolicy dev/cart.yaml"#;
+
+/// V65, V69
+#[test]
+fn init_lists_a_pattern_whose_trial_honours_the_gates() {
+    if !tools::has(&["git"], "a trial of apps") {
+        return;
+    }
+    let printed = run_script(FIRST_STEPS);
+    for note in ["has removed comments", "gates of prod, in real time: approvals", "the checks of prod: errors"] {
+        assert!(printed.contains(note), "{note} in {printed}");
+    }
 }
 
 /// V51, V53, V54, V55

@@ -1,5 +1,7 @@
 //! Promotion through a team's git repository: where a stage's versions stand in git, and what a project may write.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::apps::v1::StatefulSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -48,8 +50,8 @@ pub struct GitTarget {
     #[schemars(length(min = 1, max = 128))]
     pub fields: Vec<GitField>,
     /// The objects that show what runs, as `KIND/NAMESPACE/NAME`. The kinds are `Application`, `HelmRelease`,
-    /// `Kustomization`, `Deployment` and `StatefulSet`.
-    #[schemars(length(min = 1, max = 32), inner(length(max = 340)))]
+    /// `Kustomization`, `Deployment` and `StatefulSet`. Nothing is released to a stage for which this list is empty.
+    #[schemars(length(max = 32), inner(length(max = 340)))]
     pub observe: Vec<String>,
     /// Whether each change is a pull request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -102,6 +104,7 @@ pub struct GitFlow {
 
 /// The settings of a target that is one app of a repository.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
 #[non_exhaustive]
 pub struct GitApp {
@@ -121,6 +124,16 @@ pub struct GitApp {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 500))]
     pub changes: Option<String>,
+    /// Whether another updater, such as Flux's image automation, writes the versions. Konfidence then shows them, and never commits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_only: bool,
+    /// For each cluster, the entries of `observe` that were found there to read the app's files. Absent: each cluster has all entries.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub matches: BTreeMap<String, Vec<String>>,
+    /// Why `observe` is empty: no object reads the app's files, or several do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 2000))]
+    pub unmatched: Option<String>,
 }
 
 /// One value in a file that holds a component's version.

@@ -106,6 +106,18 @@ spec:
                           type: string
                         maxItems: 16
                         type: array
+                      matches:
+                        additionalProperties:
+                          items:
+                            type: string
+                          type: array
+                        description: "For each cluster, the entries of `observe` that were found there to read the app's files. Absent: each cluster has all entries."
+                        type: object
+                      readOnly:
+                        description: >-
+                          Whether another updater, such as Flux's image automation, writes the versions.
+                          Konfidence then shows them, and never commits.
+                        type: boolean
                       shared:
                         description: >-
                           The entries of `observe` that apply other apps too. Only this app's workloads
@@ -118,6 +130,10 @@ spec:
                       source:
                         description: "The Landscape from which the app is promoted. Absent: this is its first stage, whose fields may be marked for other updaters."
                         maxLength: 63
+                        type: string
+                      unmatched:
+                        description: "Why `observe` is empty: no object reads the app's files, or several do."
+                        maxLength: 2000
                         type: string
                     type: object
                   author:
@@ -199,12 +215,11 @@ spec:
                   observe:
                     description: |-
                       The objects that show what runs, as `KIND/NAMESPACE/NAME`. The kinds are `Application`, `HelmRelease`,
-                      `Kustomization`, `Deployment` and `StatefulSet`.
+                      `Kustomization`, `Deployment` and `StatefulSet`. Nothing is released to a stage for which this list is empty.
                     items:
                       maxLength: 340
                       type: string
                     maxItems: 32
-                    minItems: 1
                     type: array
                   pullRequest:
                     description: Whether each change is a pull request.

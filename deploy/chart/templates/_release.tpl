@@ -49,6 +49,11 @@ The release as JSON, joined from the values and the tables:
       {{- $domain = merge $domain ($.Files.Get $path | fromYaml) }}
       {{- with $domain.Error }}{{ fail (printf "%s: %s" $path .) }}{{ end }}
     {{- end }}
+    {{- range $option, $additions := $domain.options }}
+      {{- if get $values $option }}
+        {{- range $key, $list := $additions }}{{ $_ := set $domain $key (concat (get $domain $key | default list) $list) }}{{ end }}
+      {{- end }}
+    {{- end }}
     {{- if $agent.runs }}{{ include "konfidence.leaveToHub" (list $domain $agent) }}{{ end }}
     {{- range $domain.needs }}
       {{- if not (dig . "enabled" false $wanted) }}

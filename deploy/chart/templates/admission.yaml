@@ -15,7 +15,7 @@
 {{- range $domain := $release.domains }}
 {{- $account := printf "system:serviceaccount:%s:%s" $.Release.Namespace .account }}
 {{- range $key, $policy := .policies }}
-{{- if ne (dig (.unlessAccountOf | default "") "account" "" $release.domains) $domain.account }}
+{{- if and (get $domain (.option | default "enabled")) (ne (dig (.unlessAccountOf | default "") "account" "" $release.domains) $domain.account) }}
 {{- $admitted := list $account }}
 {{- range .admits }}
   {{- with dig . "account" "" $release.domains }}{{ $admitted = append $admitted (printf "system:serviceaccount:%s:%s" $.Release.Namespace .) }}{{ end }}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, table, tag};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, hide_settled_apps, table, tag};
 use konfidence_sdk::project::versions::{Cell, Next, Note, Review, Row, State, VersionTable};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
@@ -17,8 +17,6 @@ use super::{Page, flow_dialogs, reviews};
 use crate::problem::Answer;
 use crate::read::{self, Call, Flow};
 
-/// Maximum number of rows of a table that also shows the apps which are the same in all stages.
-const MAX_WHOLE: usize = 10;
 /// Maximum number of notes on a page.
 const MAX_NOTES: usize = 50;
 
@@ -31,7 +29,8 @@ async fn read(call: &Call, stages: &[LandscapeStage]) -> Answer<VersionTable> {
     for placed in stages {
         gates.extend(read::gates(call, &call.project, &placed.landscape, &placed.stage).await?);
     }
-    Ok(table(&overview, stages, &read::visible(call, &call.project).await?, &gates, call.now()))
+    let templates = read::visible(call, &call.project).await?;
+    Ok(table(&overview, stages, &read::visible(call, &call.project).await?, &gates, &templates, call.now()))
 }
 
 pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page> {
@@ -50,9 +49,8 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
         decisions.retain(|review| waiting.contains(&&review.promotion));
     }
     let total = rows.len();
-    rows.retain(|row| {
-        total <= MAX_WHOLE || !filter.is_empty() || !call.parameter("all").is_empty() || !row.is_settled()
-    });
+    let shows_all = !filter.is_empty() || !call.parameter("all").is_empty();
+    let hidden = if shows_all { 0 } else { hide_settled_apps(&mut rows) };
     rows.sort_by_key(|row| std::cmp::Reverse(row.state()));
     let (shown, pager) = paged(call, &rows);
     let by_name: Decisions<'_> = decisions.iter().map(|review| (&*review.promotion, review)).collect();
@@ -77,7 +75,7 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
                     } }
                 } } }
             } } }
-            @if let hidden @ 1.. = total - rows.len() { footer {
+            @if hidden > 0 { footer {
                 (DONE.shape()) span.grow { (plural(hidden, "app")) (if hidden == 1 { " is" } else { " are" }) " the same in all stages." }
                 a.text href=(here(call, &[("all", "true")])) { "Show all" }
             } }

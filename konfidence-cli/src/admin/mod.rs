@@ -11,6 +11,7 @@ mod install;
 mod login;
 mod namespaces;
 mod setup;
+mod teardown;
 mod undo;
 mod values;
 
@@ -23,6 +24,7 @@ use serde_json::Value;
 
 pub(crate) use self::install::Install;
 pub(crate) use self::setup::Setup;
+pub(crate) use self::teardown::Teardown;
 use crate::application::may;
 use crate::cluster::Cluster;
 use crate::failure::Failure;

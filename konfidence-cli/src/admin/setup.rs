@@ -10,6 +10,7 @@ use konfidence_sdk::application::setup::TEMPLATE;
 use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, other_policies, require_own_namespace, summary};
 use konfidence_sdk::application::{Config, Object};
 use konfidence_sdk::git::project::Project;
+use konfidence_sdk::git::project::internal::Apps;
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::policy::StagePolicy;
 use kube::Api;
@@ -64,9 +65,22 @@ pub(crate) struct Setup {
     #[arg(long)]
     no_pods: bool,
 
-    /// For a project with apps: remove the Stages that the files no longer have; git and the pods stay as they are
+    /// For a project with apps: remove the Stages that the files no longer have, and close their pull requests
     #[arg(long)]
     prune: bool,
+
+    /// For a project with apps: let new apps that match the patterns join by themselves; later set-ups keep this choice
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    auto_join: Option<bool>,
+
+    /// For a project with apps: where to look for the objects that apply them, or '*' for everywhere; later set-ups keep this
+    /// choice [default: argocd,flux-system]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = namespace_or_all)]
+    search_namespace: Vec<String>,
+
+    /// For a project with apps: agree to remove or loosen gates and checks, which --yes alone does not
+    #[arg(long)]
+    allow_loosening: bool,
 
     /// Print the result as data
     #[arg(short, long, value_enum)]
@@ -79,19 +93,15 @@ pub(crate) struct Setup {
     cluster: ClusterArgs,
 }
 
+fn namespace_or_all(text: &str) -> Result<String, String> {
+    if text == "*" { Ok(text.into()) } else { name::namespace(text) }
+}
+
 impl Setup {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         if let Some(apps) = git::apps::in_file(&self.file.with_file_name(FILE))? {
-            let cluster = git::apps::connect(&self.cluster, &apps).await?;
-            let options = git::apps::setup::Options {
-                ca_files: self.registry.ca_files(),
-                allows_refresh: self.allow_refresh,
-                hides_pods: self.no_pods,
-                prunes: self.prune,
-            };
-            let plan = git::apps::setup::Plan::new(&cluster, &apps, options).await?;
-            return Box::pin(self.confirm(&plan.summary, plan.apply())).await;
+            return Box::pin(self.run_for_apps(&apps)).await;
         }
         if let Some(project) = git::project_in(&self.file.with_file_name(FILE))? {
             return self.run_for_git(&project).await;
@@ -151,6 +161,27 @@ impl Setup {
             self.report(&format!("{changes}; next: {}", first_commands(&file.config, &objects)))?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": lines, "applied": is_applied})))
+    }
+
+    async fn run_for_apps(&self, apps: &Apps) -> Result<(), Failure> {
+        let cluster = git::apps::connect(&self.cluster, apps).await?;
+        let mut request = git::apps::setup::request(&cluster, apps);
+        request.credentials = git::setup::given_credentials(self.registry.ca_files())?;
+        request.allows_refresh = self.allow_refresh;
+        request.hides_pods = self.no_pods;
+        request.prunes = self.prune;
+        request.auto_join = self.auto_join;
+        request.search_namespaces.clone_from(&self.search_namespace);
+        let mut plan = git::apps::setup::plan(&cluster, &request).await?;
+        let lines = git::apps::setup::lines(&plan);
+        let applying = async {
+            let has_to_ask = !self.yes && !plan.loosened_gates().is_empty();
+            if self.allow_loosening || (has_to_ask && ask("Loosen the gates as shown?", false, "--allow-loosening")?) {
+                plan.allow_loosening();
+            }
+            git::apps::setup::apply(&cluster, &plan).await
+        };
+        self.confirm(&lines, applying).await
     }
 
     async fn run_for_git(&self, project: &Project) -> Result<(), Failure> {

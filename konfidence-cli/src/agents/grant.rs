@@ -27,7 +27,7 @@ const OWN_CLUSTER: &str = "in-cluster";
 
 /// Let a project in git observe another cluster, in which nothing of Konfidence runs
 ///
-/// It creates a ServiceAccount there that may list and watch pods, workloads, Applications, Helm releases and Kustomizations, but no
+/// It creates a ServiceAccount there that may list and watch pods, workloads, and the objects of Argo CD and Flux, but no
 /// Secrets, and stores a kubeconfig with its token for the controllers. --context names the cluster where Konfidence runs.
 ///
 /// Run it again with the same options to renew the token. Earlier tokens stay valid until they expire, or until you delete the
@@ -262,6 +262,7 @@ fn objects(project: &str, may_refresh: bool) -> [Value; 4] {
         {"apiGroups": ["argoproj.io"], "resources": ["applications"], "verbs": refresh},
         {"apiGroups": ["helm.toolkit.fluxcd.io"], "resources": ["helmreleases"], "verbs": refresh},
         {"apiGroups": ["kustomize.toolkit.fluxcd.io"], "resources": ["kustomizations"], "verbs": read},
+        {"apiGroups": ["source.toolkit.fluxcd.io"], "resources": ["gitrepositories"], "verbs": read},
     ]);
     let role = format!("{ACCOUNT_NAMESPACE}-{project}");
     let rbac = "rbac.authorization.k8s.io/v1";

@@ -1,9 +1,10 @@
 //! The git checkout in which a command runs.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::internal::Tree;
+use konfidence_sdk::git::project::internal::{History, Tree};
 
 use crate::failure::Failure;
 use crate::format::complain;
@@ -11,6 +12,17 @@ pub(crate) use crate::input::git::git;
 
 /// Maximum size of a file with a field, in bytes.
 const MAX_FILE: u64 = 4 << 20;
+
+/// Maximum number of commits that `init` examines.
+const MAX_COMMITS: usize = 1000;
+
+/// Time after which `init` reads no further commits.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Prints the changed lines of commits, whatever the user's settings are. Large files count as binary.
+const LOG: &str = "-c core.quotePath=false -c core.bigFileThreshold=256k -c log.diffMerges=first-parent log --first-parent -m \
+                   --format=%H --patch --unified=0 --inter-hunk-context=0 --diff-filter=M --no-prefix --no-renames --no-color \
+                   --no-ext-diff --no-textconv --no-show-signature";
 
 pub(crate) struct Checkout {
     pub(crate) root: PathBuf,
@@ -46,6 +58,36 @@ impl Checkout {
 
     pub(crate) fn has_pushed(&self, branch: &str) -> bool {
         git(&self.root, &["show-ref", "--verify", &format!("refs/remotes/origin/{branch}")]).is_ok()
+    }
+
+    /// Returns the recent changes of versions, and why some could not be read. It never contacts the remote.
+    pub(crate) fn history(&self) -> (History, Option<String>) {
+        let ask = |line: &str| git(&self.root, &line.split(' ').collect::<Vec<_>>());
+        if ask(r"config --get-regexp ^(remote\..*\.promisor|extensions\.partialclone)$").is_ok() {
+            // Git would fetch each old file by itself.
+            return (History::default(), Some("this is a partial clone; clone it without --filter".into()));
+        }
+        let commits = ask(&format!("rev-list --first-parent -{} HEAD --", MAX_COMMITS + 1)).unwrap_or_default();
+        let commits: Vec<_> = commits.lines().collect();
+        let count = commits.len().saturating_sub(1);
+        let is_cut =
+            count < MAX_COMMITS && ask("rev-parse --is-shallow-repository").is_ok_and(|answer| answer == "true");
+        let mut gap =
+            is_cut.then(|| format!("this is a shallow clone of depth {}; run `git fetch --unshallow`", commits.len()));
+        let started = Instant::now();
+        let mut log = String::new();
+        for done in (0..count).step_by(50) {
+            if started.elapsed() > HISTORY_TIMEOUT {
+                gap = Some(format!("there was time for only {done} commits"));
+                break;
+            }
+            let Ok(part) = ask(&format!("{LOG} {}..{} --", commits[count.min(done + 50)], commits[done])) else {
+                gap = Some(format!("git could show only {done} commits; see `git fsck`"));
+                break;
+            };
+            log.extend([&part, "\n"]);
+        }
+        (History::parse(&log), gap)
     }
 
     /// Returns the tracked files that are wanted as the work tree has them, and all links.

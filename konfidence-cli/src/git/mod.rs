@@ -4,8 +4,8 @@ pub(crate) mod apps;
 pub(crate) mod candidate;
 pub(crate) mod checkout;
 pub(crate) mod follow;
-pub(crate) mod host;
 pub(crate) mod init;
+pub(crate) mod naming;
 pub(crate) mod setup;
 pub(crate) mod table;
 
@@ -13,12 +13,12 @@ use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_registry::GitProgram;
-use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::{self, Checkout, Project, Versions};
+use konfidence_sdk::git::project::internal::prove;
+use konfidence_sdk::git::project::{self, Project, Versions};
 use konfidence_sdk::registry::vector;
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget, RECORD_TAGS};
+use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, RECORD_TAGS};
 use kube::Api;
 use kube::api::ListParams;
 
@@ -65,21 +65,6 @@ async fn versions(reader: &Reader, vector: &str) -> Result<Versions, Failure> {
 /// Returns the fields that a promotion of `vector` would change. The record has their values, so an approver needs no token.
 pub(crate) async fn diff(reader: &Reader, target: &DeploymentTarget, vector: &str) -> Result<Vec<String>, Failure> {
     project::diff(target, &versions(reader, vector).await?).map_err(Failure::Refused)
-}
-
-/// Reads a stage's versions, and proves that they could be pushed.
-async fn prove(git: &GitProgram, secret: Option<&Secret>, target: &GitTarget) -> Result<Versions, String> {
-    let mut remote = Remote::new(&target.url, &target.branch);
-    remote.credentials =
-        secret.map(|secret| project::credentials(secret, &target.url)).transpose()?.unwrap_or_default();
-    let versions = Checkout::read(git, &remote, target).await?.versions()?;
-    git.try_push(&remote).await.map_err(|error| error.to_string())?;
-    if target.pull_request {
-        konfidence_sdk::git::Git::pull_request(git, &remote, "konfidence/dry-run", None)
-            .await
-            .map_err(|error| error.to_string())?;
-    }
-    Ok(versions)
 }
 
 /// Returns what `doctor` finds with the controllers' own credentials: what holds, and what is missing.

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
+use konfidence_sdk::git::Credentials;
+use konfidence_sdk::git::project::internal::{prove, remarks_on_host, secret_with};
 use konfidence_sdk::git::project::{self, Project, Versions, vector_of};
 use konfidence_sdk::project::SetupHost;
 use konfidence_sdk::project::pushes::PushesError;
@@ -34,44 +35,17 @@ pub(crate) struct Plan<'a> {
     pub(crate) summary: Vec<String>,
 }
 
-/// Returns the stored Secret, with what the environment and the file say over it.
-pub(super) async fn secret(
-    cluster: &Cluster,
-    project: &Project,
-    url: &str,
-    ca_files: &[PathBuf],
-) -> Result<Secret, Failure> {
-    let namespace = &project.installation.0;
-    let stored = Api::<Secret>::namespaced(cluster.client.clone(), namespace).get_opt(&project.secret()).await;
-    let mut data = stored.map_err(|error| cluster.failure(error))?.and_then(|secret| secret.data).unwrap_or_default();
-    let [username, password] =
-        ["KONFIDENCE_GIT_USER", "KONFIDENCE_GIT_TOKEN"].map(|name| std::env::var(name).unwrap_or_default());
-    // A stored token stays bound to its host, whatever the team has written into the file since.
-    let url = if password.is_empty() && ["password", "githubAppID"].iter().any(|key| data.contains_key(*key)) {
-        String::new()
-    } else {
-        url.into()
-    };
-    let ca = ca_files.iter().map(|file| read_certificates(file)).collect::<Result<Vec<_>, _>>()?.join("\n");
-    let entries = [
-        ("url", url),
-        ("username", username),
-        ("password", password),
-        ("ca.crt", ca),
-        ("provider", project.provider.clone()),
-    ];
-    data.extend(
-        entries
-            .into_iter()
-            .filter(|(_, value)| !value.is_empty())
-            .map(|(key, value)| (key.into(), ByteString(value.into()))),
-    );
-    serde_json::from_value(json!({"metadata": {"namespace": namespace, "name": project.secret()}, "data": data}))
-        .map_err(Failure::other)
+/// Returns the credentials that the environment and `ca_files` have.
+pub(crate) fn given_credentials(ca_files: &[PathBuf]) -> Result<Credentials, Failure> {
+    let mut credentials = Credentials::default();
+    credentials.username = std::env::var("KONFIDENCE_GIT_USER").unwrap_or_default();
+    credentials.password = std::env::var("KONFIDENCE_GIT_TOKEN").unwrap_or_default();
+    credentials.ca = ca_files.iter().map(|file| read_certificates(file)).collect::<Result<Vec<_>, _>>()?.join("\n");
+    Ok(credentials)
 }
 
 /// Refuses if the project's namespace, or one of its `stages`, belongs to another project.
-pub(super) async fn require_own(cluster: &Cluster, project: &Project, stages: Vec<String>) -> Result<(), Failure> {
+async fn require_own(cluster: &Cluster, project: &Project, stages: Vec<String>) -> Result<(), Failure> {
     for name in stages.iter().chain([&project.name]) {
         if let Some(live) = Api::<Namespace>::all(cluster.client.clone()).get_opt(name).await? {
             project.require_own(&live).map_err(|why| Failure::Refused(format!("{why}; nothing was changed")))?;
@@ -88,7 +62,10 @@ impl<'a> Plan<'a> {
         may_refresh: bool,
         may_read_pods: bool,
     ) -> Result<Self, Failure> {
-        let secret = secret(cluster, project, &project.stages[0].target.url, ca_files).await?;
+        let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
+        let stored = secrets.get_opt(&project.secret()).await.map_err(|error| cluster.failure(error))?;
+        let secret =
+            secret_with(project, &project.stages[0].target.url, stored.as_ref(), &given_credentials(ca_files)?);
         let grants = if may_refresh { project.optional_grants() } else { Vec::new() };
         let mut plan = Self {
             cluster,
@@ -127,7 +104,7 @@ impl<'a> Plan<'a> {
         let git = super::program();
         for stage in &project.stages {
             let target = &stage.target;
-            let versions = super::prove(&git, Some(&plan.secret), target).await;
+            let versions = prove(&git, Some(&plan.secret), target).await;
             let versions = versions
                 .map_err(|why| Failure::Refused(format!("stage {}: {why}; nothing was changed", stage.name)))?;
             let files: BTreeSet<_> = target.fields.iter().map(|field| &*field.file).collect();
@@ -148,7 +125,7 @@ impl<'a> Plan<'a> {
             plan.versions.push(versions);
         }
         let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-        plan.summary.extend(super::host::remarks(&plan.secret, &stages).await);
+        plan.summary.extend(remarks_on_host(&git, &plan.secret, &stages).await);
         plan.summary.extend(Box::pin(cluster.in_project(async |it| it.offered_again(project).await)).await?);
         plan.summary.extend(
             (!plan.grants.is_empty())

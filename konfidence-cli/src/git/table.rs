@@ -2,17 +2,16 @@
 
 use comfy_table::ContentArrangement;
 use konfidence_sdk::project::versions::VersionTable;
+use konfidence_sdk::project::versions::internal::hide_settled_apps;
 
 use super::candidate::command;
 use crate::format::{WIDTH, table, wrapped};
 
-/// Maximum number of rows of a table that also shows the apps which are the same in all stages.
-const MAX_WHOLE: usize = 10;
-
 /// Returns the lines, which are escaped.
 pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> Vec<String> {
-    let shown = versions.rows.iter().filter(|row| shows_all || versions.rows.len() <= MAX_WHOLE || !row.is_settled());
-    let rows = shown.map(|row| {
+    let mut shown = versions.rows.clone();
+    let hidden = if shows_all { 0 } else { hide_settled_apps(&mut shown) };
+    let rows = shown.iter().map(|row| {
         let cells = row.cells.iter().map(|cell| cell.as_ref().map_or("-".into(), ToString::to_string));
         [row.name.clone()].into_iter().chain(cells).collect()
     });
@@ -25,7 +24,7 @@ pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> 
         table.set_content_arrangement(ContentArrangement::Dynamic).set_width(width.try_into().unwrap_or(u16::MAX));
         lines.push(table.trim_fmt());
     }
-    match versions.rows.len() - rows.len() {
+    match hidden {
         0 => {}
         1 => lines.push("1 app is the same in all stages; --all shows it".into()),
         hidden => lines.push(format!("{hidden} apps are the same in all stages; --all shows them")),

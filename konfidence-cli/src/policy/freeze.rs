@@ -12,6 +12,7 @@ use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
@@ -28,6 +29,9 @@ pub(crate) struct Freeze {
     #[arg(value_parser = Subject::of(PLACES))]
     place: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// Why, readable by everyone
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
@@ -41,7 +45,8 @@ pub(crate) struct Freeze {
 }
 
 impl Freeze {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.place)?;
         if self.duration == Some(GoDuration::ZERO) {
             return Err(Failure::Usage("--for 0s would freeze nothing: give a longer time, or leave it out".into()));
         }
@@ -80,11 +85,15 @@ pub(crate) struct Unfreeze {
     place: Subject,
 
     #[command(flatten)]
+    app: AppArgs,
+
+    #[command(flatten)]
     result: ResultArgs,
 }
 
 impl Unfreeze {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.place)?;
         let (cluster, message) = (
             self.result.cluster.connect().await?,
             format!("the emergency stop of {} has ended", describe(&self.place)),
@@ -139,7 +148,8 @@ impl Lift {
 }
 
 fn describe(place: &Subject) -> String {
-    format!("{} {}", place.kind.entry().noun, place.name)
+    let landscape = place.landscape.as_ref().map(|landscape| format!("{landscape}/")).unwrap_or_default();
+    format!("{} {landscape}{}", place.kind.entry().noun, place.name)
 }
 
 /// Returns `None` for an Environment.

@@ -8,6 +8,7 @@ mod rollout;
 
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Endorsed;
+use konfidence_sdk::project::versions::internal::LandscapeStage;
 use konfidence_sdk::promotion::{conditions_of, gate_is_open, needs_approval};
 use kube::ResourceExt;
 
@@ -56,11 +57,18 @@ impl Subject {
             return Ok(StageName::new(project, landscape, name));
         }
         let stages = cluster.policies().stages(project).await.map_err(|error| cluster.read_failure(error))?;
+        let is_app = stages.iter().any(|(own, stage)| {
+            own.name == *name && LandscapeStage::new(&own.landscape, stage.clone()).app().is_some()
+        });
         match &stages.into_iter().map(|(stage, _)| stage).filter(|stage| stage.name == *name).collect::<Vec<_>>()[..] {
             [stage] => Ok(stage.clone()),
             [] => Err(Failure::NotFound(format!(
                 "stage {name} does not exist in project {project}: check its name, and name the project with -n"
             ))),
+            several if is_app => {
+                let options: Vec<_> = several.iter().map(|stage| format!("--to {}", stage.landscape)).collect();
+                Err(Failure::Usage(format!("name the stage of the app {name}: write {}", options.join(" or "))))
+            }
             several => {
                 let names: Vec<_> = several.iter().map(|stage| format!("stage/{stage}")).collect();
                 Err(Failure::Usage(format!("several landscapes have a stage {name}: write {}", names.join(" or "))))

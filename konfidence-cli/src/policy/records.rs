@@ -17,6 +17,7 @@ use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
+use crate::git::naming::{AppArgs, vector_of};
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
@@ -31,6 +32,9 @@ pub(crate) struct Override {
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     subject: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// The gates, separated by commas; `steps` skips the rollout
     #[arg(long = "gate", required = true, value_name = "NAME", value_delimiter = ',', value_parser = name::namespace)]
     gates: Vec<String>,
@@ -43,8 +47,8 @@ pub(crate) struct Override {
     #[arg(long = "for", value_name = "DURATION", default_value = "1h")]
     duration: GoDuration,
 
-    /// With stage/NAME: override only if that lets this version or vector through, and not an earlier one
-    #[arg(long, value_name = "VERSION", value_parser = name::text)]
+    /// With stage/NAME or --to: override only if that lets this version or vector through, and not an earlier one
+    #[arg(long, visible_alias = "version", value_name = "VERSION", value_parser = name::text)]
     vector: Option<String>,
 
     #[command(flatten)]
@@ -52,12 +56,34 @@ pub(crate) struct Override {
 }
 
 impl Override {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    /// With `--to`, makes the subject the newest promotion that waits with the version. Without one, it stays the app's Stage.
+    async fn choose_candidate(&mut self, cluster: &Cluster) -> Result<(), Failure> {
+        let Some(stage) = &self.app.to else { return Ok(()) };
+        let app = &self.subject.name;
+        let waiting = cluster.in_project(async |project| project.candidates(app, stage).await).await?;
+        if let Some(version) = &mut self.vector {
+            *version = match waiting.iter().find(|review| review.version == *version) {
+                Some(review) => review.vector.clone(),
+                None => vector_of(cluster, app, None, version).await?,
+            };
+        }
+        if let Some(review) =
+            waiting.into_iter().find(|review| self.vector.as_ref().is_none_or(|own| *own == review.vector))
+        {
+            self.subject = Subject { kind: Kind::Promotions, name: review.promotion, landscape: None };
+            self.vector = None;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.subject)?;
         if self.vector.is_some() && self.subject.kind != Kind::Stages {
             let message = format!("--vector is for stage/NAME: promotion {} has one vector only", self.subject.name);
             return Err(Failure::Usage(message));
         }
         let cluster = self.result.cluster.connect().await?;
+        self.choose_candidate(&cluster).await?;
         let (stage, promotion) = if self.subject.kind == Kind::Stages {
             (self.subject.stage(&cluster).await?, None)
         } else {
@@ -114,6 +140,9 @@ pub(crate) struct Report {
     #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]))]
     subject: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// The gate or the check
     #[arg(value_parser = name::namespace)]
     name: String,
@@ -122,7 +151,7 @@ pub(crate) struct Report {
     verdict: Verdict,
 
     /// What was tested: a vector or its version, or for an Order the Preparation
-    #[arg(long, visible_alias = "preparation", value_parser = name::text)]
+    #[arg(long, visible_aliases = ["preparation", "version"], value_parser = name::text)]
     vector: String,
 
     /// A text that is stored with it, such as the URL of the job
@@ -134,8 +163,12 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.subject)?;
         let (cluster, passed) = (self.result.cluster.connect().await?, self.verdict == Verdict::Passed);
+        if self.app.to.is_some() {
+            self.vector = vector_of(&cluster, &self.subject.name, None, &self.vector).await?;
+        }
         let report =
             |vector: &str| CheckReport::new(&self.name, vector, passed, self.comment.as_deref().unwrap_or_default());
         let reporting = cluster.act(async |author, _, policies| {

@@ -4,6 +4,7 @@ use clap::Args;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
 use konfidence_sdk::project::Request;
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_read_only};
 use konfidence_sdk::promotion::RollbackRequest;
 use konfidence_sdk::store::Key;
 use konfidence_types::delivery::condition_type::RETURNED;
@@ -16,6 +17,7 @@ use crate::application::has_application;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
+use crate::git::naming::vector_of;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::OutcomeArgs;
@@ -25,7 +27,7 @@ use crate::outcome::OutcomeArgs;
 /// It also approves and overrides what you may, and names what is still missing. In the cluster of an agent it needs no hub.
 #[derive(Args)]
 pub(crate) struct Rollback {
-    /// stage/NAME or stage/LANDSCAPE/NAME
+    /// The app, as in `cart --to prod`; or stage/NAME or stage/LANDSCAPE/NAME
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
 
@@ -37,17 +39,22 @@ pub(crate) struct Rollback {
     #[arg(long, value_name = "VECTOR", value_parser = name::vector_or_version)]
     from: Option<String>,
 
-    /// Go to this version or vector, one of the last ten that have served there
-    #[arg(long, value_name = "VERSION", value_parser = name::text)]
+    /// After the name of an app, its stage; otherwise the same as --version
+    #[arg(long, value_name = "STAGE|VERSION", value_parser = name::text)]
     to: Option<String>,
+
+    /// Go to this version or vector, one of the last ten that have served there
+    #[arg(id = "earlier_version", long = "version", value_name = "VERSION", value_parser = name::text)]
+    version: Option<String>,
 
     #[command(flatten)]
     outcome: OutcomeArgs,
 }
 
 impl Rollback {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
+        Box::pin(self.resolve_app(&cluster)).await?;
         let mut request = RollbackRequest::default();
         request.from.clone_from(&self.from);
         request.to.clone_from(&self.to);
@@ -79,10 +86,37 @@ impl Rollback {
         Ok(())
     }
 
+    /// Takes `--to` for the stage if the app has one of that name. Afterwards, `to` is the version in either spelling.
+    async fn resolve_app(&mut self, cluster: &Cluster) -> Result<(), Failure> {
+        if let (None, Some(to)) = (&self.stage.landscape, self.to.clone())
+            && name::object(&to).is_ok()
+            && let Ok(stage) =
+                cluster.policies().stage(&StageName::new(&cluster.namespace, &to, &self.stage.name)).await
+            && LandscapeStage::new(&to, stage).app().is_some()
+        {
+            self.stage.landscape = self.to.take();
+            for version in [&mut self.version, &mut self.from].into_iter().flatten() {
+                *version = vector_of(cluster, &self.stage.name, Some(&to), version).await?;
+            }
+        }
+        if let (Some(to), Some(_)) = (&self.to, &self.version) {
+            let app = &self.stage.name;
+            return Err(Failure::Usage(format!(
+                "no app {app} has a stage {to}: write `APP --to STAGE --version VERSION`"
+            )));
+        }
+        self.to = self.to.take().or(self.version.take());
+        Ok(())
+    }
+
     /// Returns the Stage, and the vector that it would go back to.
     async fn target(&self, cluster: &Cluster, request: &RollbackRequest) -> Result<(StageName, String), Failure> {
         let stage = self.stage.stage(cluster).await?;
         let target = TargetRef::stage(&stage.landscape, &stage.name);
+        // A read-only Stage may have no earlier vector either, which is the less useful answer.
+        if cluster.policies().stage(&stage).await.is_ok_and(|stored| is_read_only(&stored)) {
+            return Ok((stage, String::new()));
+        }
         let to = cluster.promotions().rollback_target(&stage.project, &target, request).await?;
         Ok((stage, to))
     }

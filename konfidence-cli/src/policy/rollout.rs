@@ -15,6 +15,7 @@ use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 use crate::{name, wording};
@@ -30,6 +31,9 @@ pub(crate) struct Pause {
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// Why, readable by everyone
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: Option<String>,
@@ -39,7 +43,8 @@ pub(crate) struct Pause {
 }
 
 impl Pause {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.stage)?;
         let cluster = self.result.cluster.connect().await?;
         let (stage, reason) = (self.stage.stage(&cluster).await?, self.reason.as_deref().unwrap_or_default());
         let (done, _) =
@@ -57,6 +62,9 @@ pub(crate) struct Continue {
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// Continue only if the rollout is at this step
     #[arg(long, value_name = "NUMBER")]
     step: Option<i32>,
@@ -70,7 +78,8 @@ pub(crate) struct Continue {
 }
 
 impl Continue {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.stage)?;
         let cluster = self.outcome.result.cluster.connect().await?;
         let stage = self.stage.stage(&cluster).await?;
         let rollout =
@@ -94,6 +103,9 @@ pub(crate) struct Abort {
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
 
+    #[command(flatten)]
+    app: AppArgs,
+
     /// Why, readable by everyone
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text, default_value = "no reason was given")]
     reason: String,
@@ -103,7 +115,8 @@ pub(crate) struct Abort {
 }
 
 impl Abort {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.stage)?;
         let cluster = self.result.cluster.connect().await?;
         let stage = self.stage.stage(&cluster).await?;
         let (done, _) = cluster

@@ -1,13 +1,16 @@
 //! A simulated Argo CD for stages that are released through git. It reports the versions at the head, and deploys nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use konfidence_registry::GitProgram;
+use konfidence_sdk::clock::SystemClock;
 use konfidence_sdk::git::project::{Checkout, vector_of};
 use konfidence_sdk::git::{Git, Remote};
 use konfidence_types::git::GitTarget;
+use kube::Client;
 use serde_json::{Value, json};
 
 use super::{Simulated, deployer, kind};
@@ -24,6 +27,20 @@ pub(super) async fn run(cluster: &Simulated) {
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Creates the Applications of `targets`. A Stage that is set up before its Application exists shows as failed.
+pub(crate) async fn create_applications(client: Client, targets: Vec<GitTarget>) -> Result<(), Failure> {
+    let cluster = Simulated { client, clock: Arc::new(SystemClock) };
+    let git = crate::git::program();
+    let applications = join_all(targets.iter().map(|target| application(&git, target))).await;
+    let mut namespaces = BTreeSet::new();
+    for (target, application) in targets.iter().zip(applications) {
+        if let Some(application) = application {
+            publish(&cluster, target, application, &mut namespaces).await?;
+        }
+    }
+    Ok(())
 }
 
 /// By target, the head at which it was read, and the versions that its Applications were given.
@@ -43,20 +60,31 @@ async fn pass(cluster: &Simulated, git: &GitProgram, synced: &mut Synced) -> Res
     let applications = join_all(due.iter().map(|(_, _, target)| application(git, target))).await;
     let mut namespaces = BTreeSet::new();
     for ((key, head, target), application) in due.iter().zip(applications) {
-        let Some(mut application) = application else { continue };
+        let Some(application) = application else { continue };
         let versions = json!([application["spec"], application["status"]["summary"]]);
         let has_changed = target.app.is_none() || synced.get(key).is_none_or(|(_, known)| *known != versions);
-        let names = target.observe.iter().filter_map(|name| name.strip_prefix("Application/")?.split_once('/'));
-        for (namespace, name) in names.filter(|_| has_changed) {
-            application["metadata"] = json!({"namespace": namespace, "name": name});
-            if namespaces.insert(namespace) {
-                cluster
-                    .apply(&kind("", "v1", "Namespace", "namespaces"), json!({"metadata": {"name": namespace}}))
-                    .await?;
-            }
-            cluster.apply(&kind("argoproj.io", "v1alpha1", "Application", "applications"), application.clone()).await?;
+        if has_changed {
+            publish(cluster, target, application, &mut namespaces).await?;
         }
         synced.insert(key.clone(), (head.clone(), versions));
+    }
+    Ok(())
+}
+
+/// Writes `application` under each name that `target` observes. `namespaces` are those that exist already.
+async fn publish<'a>(
+    cluster: &Simulated,
+    target: &'a GitTarget,
+    mut application: Value,
+    namespaces: &mut BTreeSet<&'a str>,
+) -> Result<(), Failure> {
+    for (namespace, name) in target.observe.iter().filter_map(|name| name.strip_prefix("Application/")?.split_once('/'))
+    {
+        application["metadata"] = json!({"namespace": namespace, "name": name});
+        if namespaces.insert(namespace) {
+            cluster.apply(&kind("", "v1", "Namespace", "namespaces"), json!({"metadata": {"name": namespace}})).await?;
+        }
+        cluster.apply(&kind("argoproj.io", "v1alpha1", "Application", "applications"), application.clone()).await?;
     }
     Ok(())
 }

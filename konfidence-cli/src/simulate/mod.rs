@@ -6,7 +6,7 @@
 mod deployer;
 mod flux;
 pub(crate) mod gateway;
-mod git;
+pub(crate) mod git;
 
 use std::sync::Arc;
 use std::time::Duration;

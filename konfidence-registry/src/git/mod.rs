@@ -154,6 +154,14 @@ impl Git for GitProgram {
         self.checked(remote, &branch, branch.push(commit).await).await
     }
 
+    async fn check_push(&self, remote: &Remote) -> Result<(), GitError> {
+        self.try_push(remote).await
+    }
+
+    async fn branch_rules(&self, remote: &Remote) -> Result<BranchRules, GitError> {
+        self.rules(remote).await
+    }
+
     async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         self.mirror(remote).await?.log(from, to).await
     }

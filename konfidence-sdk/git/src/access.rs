@@ -7,7 +7,7 @@ use konfidence_types::git::{GitAccess, GitField, GitTarget};
 use crate::fault::Fault;
 use crate::observe::Name;
 use crate::observe::apps::Kubeconfigs;
-use crate::{Credentials, fields, glob};
+use crate::{Credentials, Remote, fields, glob};
 
 /// Returns the host, without its port, and the path of a repository. They are the same for its HTTPS and SSH URLs.
 pub(crate) fn identity(url: &str) -> (String, String) {
@@ -66,10 +66,23 @@ pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
 /// Also refuses one that lacks fields, or objects to observe.
 pub(crate) fn validate(target: &GitTarget) -> Result<(), Fault> {
     validate_texts(target)?;
+    if let Some(why) = unmatched(target) {
+        return Err(Fault::Target(why.into()));
+    }
     if target.fields.is_empty() || target.observe.is_empty() {
         return Err(Fault::Target("a stage needs a field, and an Application or an object of Flux to observe".into()));
     }
     target.observe.iter().try_for_each(|name| Name::parse(name).map(drop))
+}
+
+/// Returns why the set-up has found nothing to observe for an app, which holds it (V58).
+pub(crate) fn unmatched(target: &GitTarget) -> Option<&str> {
+    target.app.as_ref()?.unmatched.as_deref()
+}
+
+/// Returns whether another updater writes the versions of `target` (V56).
+pub(crate) fn is_read_only(target: &GitTarget) -> bool {
+    target.app.as_ref().is_some_and(|app| app.read_only)
 }
 
 /// Returns the entry that allows all that `target` names.
@@ -131,6 +144,11 @@ pub fn credentials(secret: &Secret, url: &str) -> Result<Credentials, String> {
         signing_key: text("signingKey"),
         provider: text("provider"),
     })
+}
+
+/// Returns the branch of `target`, with the credentials in `secret`.
+pub(crate) fn remote(secret: &Secret, target: &GitTarget) -> Result<Remote, String> {
+    Ok(Remote { credentials: credentials(secret, &target.url)?, ..Remote::new(&target.url, &target.branch) })
 }
 
 /// Returns the clusters that a project's Secret grants, each under the key `cluster.NAME`.

@@ -14,12 +14,24 @@ pub(crate) struct Match<'a> {
 pub(crate) const MAX_WILDCARDS: usize = 8;
 
 pub(crate) fn find<'a>(pattern: &str, text: &'a str) -> Option<Match<'a>> {
-    rest(pattern, text, None)
+    // The ending rules most files out without a search.
+    let ending = pattern.bytes().rposition(|byte| matches!(byte, b'*' | b'}' | b'/')).map_or(0, |last| last + 1);
+    if text.ends_with(&pattern[ending..]) { rest(pattern, text, None) } else { None }
 }
 
 /// Returns whether a key or a value fits. Its slashes are letters like any other.
 pub(crate) fn fits(pattern: &str, text: &str) -> bool {
-    find(&pattern.replace('/', "\u{0}"), &text.replace('/', "\u{0}")).is_some()
+    if !pattern.contains('*') && !pattern.contains(APP) {
+        return pattern == text;
+    }
+    pattern == "*" || find(&pattern.replace('/', "\u{0}"), &text.replace('/', "\u{0}")).is_some()
+}
+
+/// Replaces each `*` and `**` of `pattern` by the next of `parts`.
+pub(crate) fn filled<'a>(pattern: &str, parts: &mut impl Iterator<Item = &'a str>) -> String {
+    let pattern = pattern.replace("**/", "\0").replace("**", "*");
+    let pieces = pattern.split(['*', '\0']).map(str::to_owned);
+    pieces.reduce(|all, next| all + parts.next().unwrap_or_default() + &next).unwrap_or_default()
 }
 
 fn rest<'a>(pattern: &str, text: &'a str, app: Option<&'a str>) -> Option<Match<'a>> {
@@ -30,17 +42,18 @@ fn rest<'a>(pattern: &str, text: &'a str, app: Option<&'a str>) -> Option<Match<
     let pattern = &pattern[start..];
     let wildcard = [APP, "**/", "**", "*"].into_iter().find(|wildcard| pattern.starts_with(wildcard))?;
     let longest = if wildcard.starts_with("**") { text.len() } else { text.find('/').unwrap_or(text.len()) };
-    (0..=longest).filter_map(|end| text.split_at_checked(end)).find_map(|(part, after)| {
-        let pattern = &pattern[wildcard.len()..];
-        match wildcard {
-            APP if part.is_empty() || app.is_some_and(|app| app != part) => None,
-            APP => rest(pattern, after, Some(part)),
-            "**/" if !part.is_empty() && !part.ends_with('/') => None,
-            _ => {
-                let mut found = rest(pattern, after, app)?;
-                found.parts.insert(0, part);
-                Some(found)
-            }
+    let pattern = &pattern[wildcard.len()..];
+    // A wildcard can end only before the letter that follows it in the pattern.
+    let next = pattern.bytes().next().filter(|next| !matches!(next, b'*' | b'{'));
+    let ends = (0..=longest).filter(|end| next.is_none() || text.as_bytes().get(*end).copied() == next);
+    ends.filter_map(|end| text.split_at_checked(end)).find_map(|(part, after)| match wildcard {
+        APP if part.is_empty() || app.is_some_and(|app| app != part) => None,
+        APP => rest(pattern, after, Some(part)),
+        "**/" if !part.is_empty() && !part.ends_with('/') => None,
+        _ => {
+            let mut found = rest(pattern, after, app)?;
+            found.parts.insert(0, part);
+            Some(found)
         }
     })
 }

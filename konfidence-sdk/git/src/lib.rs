@@ -17,6 +17,7 @@
 //! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
 //! | `decide` | the rules |
 //! | `all_pull_requests` | the status of the gates on the pull requests of others |
+//! | `new_apps` | the domain that gives new apps their Stages |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
@@ -41,6 +42,7 @@ mod fields;
 mod glob;
 mod grants;
 mod load;
+mod new_apps;
 mod observe;
 mod port;
 #[doc(hidden)]
@@ -58,6 +60,7 @@ pub use konfidence_sdk_core::internal::deployers::Settings;
 pub use konfidence_sdk_core::internal::deployers::source::VectorSource;
 #[doc(hidden)]
 pub use load::Snapshot;
+pub use new_apps::{NewApps, NewAppsStore};
 pub use observe::cache::ClusterCache;
 #[doc(hidden)]
 pub use observe::kinds;

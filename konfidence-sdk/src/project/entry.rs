@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use konfidence_sdk_core::internal::marks::apps::{APP, InGit};
 use konfidence_sdk_core::internal::marks::{MARK, Marked};
 use konfidence_sdk_core::internal::vector_version::is_called;
-use konfidence_types::{TargetRef, VectorPromotion};
+use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 #[cfg(feature = "policy")]
 use {
     crate::kernel::Edited,
@@ -231,6 +232,11 @@ impl<'a> Entry<'a> {
         request: &Request,
     ) -> Result<Arc<VectorPromotion>, ProjectError> {
         let (promotions, key) = (self.promotions(), Key::new(self.project, config));
+        if let Ok(Some(config)) = self.store.get(&Key::<VectorPromotionConfig>::new(self.project, config)).await
+            && config.has(&APP)
+        {
+            self.require_writable(&config.spec.target).await?;
+        }
         // A whole vector is promoted also by a user who may not read the rest of the project.
         let vector =
             if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
@@ -248,6 +254,7 @@ impl<'a> Entry<'a> {
             let stage = self.place(&target.landscape, &target.name).await?.stage;
             require("policy", stage.is_none_or(|stage| !stage.has(&MARK)), target)?;
         }
+        self.require_writable(target).await?;
         let mut rollback = RollbackRequest::default();
         (rollback.from, rollback.to) = (request.reviewed.clone(), to.map(str::to_owned));
         let releases = Releases {
@@ -259,6 +266,15 @@ impl<'a> Entry<'a> {
         let mut endorsed = releases.go_back(self.project, target, &rollback, &request.author, &request.comment).await?;
         endorsed.warnings.extend(warning);
         Ok(endorsed)
+    }
+
+    /// Refuses a read-only Stage (V56). One that the user cannot read passes, because the controllers never commit to it anyway.
+    async fn require_writable(&self, target: &TargetRef) -> Result<(), ProjectError> {
+        let stage = self.place(&target.landscape, &target.name).await.ok().and_then(|place| place.stage);
+        if stage.is_some_and(|stage| InGit::of(&*stage).is_read_only) {
+            return Err(ProjectError::ReadOnly { stage: format!("{}/{}", target.landscape, target.name) });
+        }
+        Ok(())
     }
 
     /// Returns what a rollback through git leaves undone. A Stage that cannot be read holds up no rollback.

@@ -70,6 +70,15 @@ pub enum ProjectError {
     #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
     #[error(transparent)]
     Push(Box<super::pushes::PushesError>),
+    /// Another updater writes the versions of this Stage, so Konfidence cannot change them. Nothing was written.
+    #[error(
+        "{stage} is read-only, because another updater writes its versions: change them there, or remove the updater's comments and run `konfidence setup`"
+    )]
+    #[non_exhaustive]
+    ReadOnly {
+        /// The Stage, as `LANDSCAPE/NAME`.
+        stage: String,
+    },
 }
 
 /// A failed request is [`ProjectError::Store`], whichever rule has sent it.
@@ -118,6 +127,7 @@ impl ProjectError {
             Self::UnknownLandscape { .. } => (RefusalClass::NotFound, "UnknownLandscape"),
             Self::ConsentRequired { undoes_hotfix: false, .. } => (RefusalClass::Refused, "FailedInSource"),
             Self::ConsentRequired { .. } | Self::OutdatedHotfix(_) => (RefusalClass::Refused, "HotfixAtStake"),
+            Self::ReadOnly { .. } => (RefusalClass::Refused, "ReadOnly"),
             Self::FeatureMissing { .. } => (RefusalClass::Refused, "FeatureMissing"),
             #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
             Self::Push(error) => (error.class(), "PushFailed"),

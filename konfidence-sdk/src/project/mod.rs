@@ -50,7 +50,7 @@ use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig,
 pub use builder::ProjectBuilder;
 pub use error::ProjectError;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
-pub use git::SetupHost;
+pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
 pub use releases::Endorsed;
 #[cfg(feature = "policy")]
 pub use releases::Releases;

@@ -4,6 +4,7 @@
 
 mod generated;
 mod host;
+mod onboarding;
 mod patterns;
 mod proposals;
 mod search;

@@ -1,7 +1,7 @@
 //! What `init` proposes for a checkout, and what the patterns of apps stand for.
 
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::internal::{self as apps, Apps, Tree};
+use konfidence_sdk::git::project::internal::{Apps, History, ProposedStage, Survey, Tree};
 use konfidence_sdk::git::project::{self, Project, StageFiles};
 
 use crate::host::{URL, remote};
@@ -56,8 +56,9 @@ const CASES: [(&str, &str); 8] = [
 
 #[test]
 fn v27_init_finds_the_usual_layouts_in_both_forms() {
-    let stages = ["dev", "prod"].map(|stage| (stage.into(), Vec::new()));
-    let (file, _) = apps::propose("shop", &remote(), "{stage}/{app}/*", &stages, &tree(&CASES)).unwrap();
+    let survey = Survey { project: "shop".into(), remote: remote(), tree: tree(&CASES), history: History::default() };
+    let file = survey.propose("{stage}/{app}/*", &["dev", "prod"].map(ProposedStage::new)).unwrap().text;
+    assert!(!file.contains("argocd") && !file.contains("flux"), "{file}");
     let found = expand(&file, tree(&CASES)) + &file;
     for line in [
         "pay (bank-api) v2 v1",
@@ -66,8 +67,6 @@ fn v27_init_finds_the_usual_layouts_in_both_forms() {
         "unmarked is left out",
         "pinned-app v2@sha256:a2 v1@",
         "oci 2.0.0 1.0.0",
-        "cd/{stage}-{app}",
-        "pay: \"Kustomization/flux-system/{stage}",
     ] {
         assert!(found.contains(line), "{line} in {found}");
     }
@@ -114,7 +113,7 @@ fn v26_v27_v28_each_mistake_gets_its_cause() {
         ("", &[good, ("a/cart", "")], "cart is left out: a/cart is a symbolic link"),
         ("", &[good, ("a/My_App/dev", "tag: v1")], "My_App is left out: the name"),
         ("", &[good, ("a/cart/dev", "tag: [")], "cart is left out: a/cart/dev:"),
-        ("", &[good, ("a/web/qa", "tag: v1 # $imagepolicy")], "a/web/qa:1: a comment marks"),
+        ("", &[good, ("a/web/qa", "tag: v1 # $imagepolicy")], "another updater: qa/web"),
     ] {
         let found = expand(&file(more), tree(files));
         assert!(found.contains(expected), "{found}");

@@ -12,3 +12,10 @@ flags:
 changes:
   policy:
     switches: [--check-services]
+options:
+  autoJoin:
+    switches: [--git-auto-join]
+    leases: [konfidence-git-new-apps]
+    moreRules:
+    - {apiGroups: [""], resources: [namespaces], verbs: [list, watch]}
+    - {apiGroups: [konfidence.cloud], resources: [deploymenttargets, stages, vectorpromotionconfigs], verbs: [create]}

@@ -21,6 +21,34 @@ policies:
       when: >-
         oldObject.metadata.?annotations[?'konfidence.cloud/record-tags'].orValue('') == 'true'
         && object.?status.?latestVector != oldObject.?status.?latestVector
+  # RBAC cannot limit `create` to the projects that have asked for new apps (V59).
+  git-new-apps:
+    option: autoJoin
+    resources: [deploymenttargets, stages, vectorpromotionconfigs]
+    operations: [CREATE]
+    limitsControllers: true
+    rules:
+    - expression: namespaceObject.metadata.?labels[?'konfidence.cloud/auto-join'].orValue('') == 'true'
+      message: the Konfidence controllers may add apps only to a project that was set up with --auto-join
+    - expression: >-
+        request.resource.resource == 'stages' ? variables.new.?spec.?vector.orValue('') == ''
+        : request.resource.resource == 'deploymenttargets'
+        ? variables.new.spec.type == 'konfidence.cloud/git' && variables.new.spec.?git.?app.hasValue()
+        : variables.new.metadata.?annotations[?'konfidence.cloud/git-app'].hasValue()
+        && variables.new.metadata.name == variables.new.spec.target.name + '-to-' + variables.new.spec.target.landscape
+      message: the Konfidence controllers may create only an empty Stage, and the git target and the config of an app
+  # With one ServiceAccount for all domains, the controllers may write the labels of a Landscape's namespace.
+  git-auto-join:
+    option: autoJoin
+    group: ""
+    resources: [namespaces, namespaces/*]
+    operations: [CREATE, UPDATE]
+    limitsControllers: true
+    rules:
+    - expression: >-
+        variables.new.?metadata.?labels[?'konfidence.cloud/auto-join'] == variables.old.?metadata.?labels[?'konfidence.cloud/auto-join']
+        && !('konfidence.cloud/git-setup' in variables.changedAnnotations)
+      message: only an admin decides whether new apps join a project
   # A patch could point an Application at another repository (V16).
   git-applications:
     group: argoproj.io

@@ -149,6 +149,7 @@ policies:
   configs:
     resources: [vectorpromotionconfigs]
     operations: [CREATE, UPDATE, DELETE]
+    admits: [git]
     variables:
     # The default of the gate depends on the kind of the source (P10).
     - name: wasOpen

@@ -19,6 +19,7 @@ use super::may;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::name;
 use crate::policy::Subject;
@@ -38,6 +39,9 @@ pub(crate) struct Detach {
     /// stage/NAME or stage/LANDSCAPE/NAME
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
+
+    #[command(flatten)]
+    app: AppArgs,
 
     /// For a stage behind an agent: the context of the kubeconfig for the cluster in which it runs
     #[arg(long, value_name = "NAME", value_parser = name::text)]
@@ -74,7 +78,8 @@ struct Place {
 
 impl Detach {
     /// Runs the command. All that can be refused is checked before the first write.
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        self.app.locate(&mut self.stage)?;
         let place = self.locate().await?;
         let name = place.key.name();
         let namespace = place.key.namespace();

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::git::project::Project;
-use konfidence_sdk::git::project::internal::HostFinding;
+use konfidence_sdk::git::project::internal::{AUTO_JOIN, HostFinding, examine_host};
 use konfidence_types::git::GitTarget;
-use kube::Api;
+use kube::{Api, ResourceExt};
 
 use super::installation::Installation;
 use crate::application::preflight::{Finding, State};
@@ -39,15 +39,19 @@ async fn with_host_and_controllers(
         of_files.into_iter().map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default())).collect();
     let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
     if let Some(secret) = secrets.get_opt(&project.secret()).await? {
-        findings.extend(git::host::examine(&secret, stages).await.into_iter().map(|finding| match finding {
-            HostFinding::Fine(text) => Finding::new(State::Ok, text),
-            HostFinding::Warning(text) => Finding::new(State::Note, text),
-            // Some tokens can never read this, and their project must still be able to pass.
-            HostFinding::NotChecked(text) => Finding::new(State::Note, format!("not checked: {text}")),
-            HostFinding::Broken(text) => Finding::new(State::Missing, text),
-        }));
+        findings.extend(examine_host(&git::program(), &secret, stages).await.into_iter().map(
+            |finding| match finding {
+                HostFinding::Fine(text) => Finding::new(State::Ok, text),
+                HostFinding::Warning(text) => Finding::new(State::Note, text),
+                // Some tokens can never read this, and their project must still be able to pass.
+                HostFinding::NotChecked(text) => Finding::new(State::Note, format!("not checked: {text}")),
+                HostFinding::Broken(text) => Finding::new(State::Missing, text),
+            },
+        ));
     }
     let gates_all = stages.iter().any(|(_, target)| target.gate_all_pull_requests);
-    findings.extend(Installation::read(cluster).await?.of_git(cluster, gates_all).await);
+    let namespace = Api::<Namespace>::all(cluster.client.clone()).get_opt(&project.name).await?;
+    let has_auto_join = namespace.is_some_and(|namespace| namespace.labels().contains_key(AUTO_JOIN));
+    findings.extend(Installation::read(cluster).await?.of_git(cluster, gates_all, has_auto_join).await);
     Ok(findings)
 }

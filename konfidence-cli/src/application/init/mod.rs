@@ -17,6 +17,9 @@ use super::config::ConfigFile;
 use super::source;
 use crate::failure::Failure;
 use crate::format::{complain, say, yaml};
+use crate::git::apps::init as apps;
+use crate::git::checkout::Checkout;
+use crate::name::for_stage;
 use crate::{logins, manifest, name};
 
 const HEADER: &str =
@@ -35,7 +38,8 @@ const PROPOSAL: &str = "\
 /// It renders every stage and prints what it has found. It contacts no cluster, and a registry only to fetch a chart.
 ///
 /// With a pattern such as `'apps/{app}/values-{stage}.yaml'` for PATH, it describes all apps of a git repository that Argo CD or
-/// Flux applies. That takes only --stages, --project and --cluster, and needs no registry.
+/// Flux applies. That takes only --stages, --from, --project and --cluster, and needs no registry. Without arguments, it lists
+/// the patterns that fit the repository.
 #[derive(Args)]
 pub(crate) struct Init {
     /// A chart as a folder, a .tgz or an oci:// address; a folder of manifests or overlays; or several files and folders [default: .]
@@ -43,7 +47,7 @@ pub(crate) struct Init {
     paths: Vec<String>,
 
     /// Promote through this git checkout: the folder or file with a stage's versions; repeat it for each stage, in their order
-    #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage, conflicts_with_all = ["paths", "stages", "setup_only", "ci", "values", "set", "overlay", "from", "namespace", "cluster", "installation"])]
+    #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage, requires = "registry", conflicts_with_all = ["paths", "stages", "setup_only", "ci", "values", "set", "overlay", "from", "namespace", "cluster", "installation"])]
     git: Vec<(String, String)>,
 
     /// With --git: an Application as NAMESPACE/NAME, or another object as KIND/NAMESPACE/NAME [default: argocd/PROJECT-STAGE]
@@ -51,7 +55,7 @@ pub(crate) struct Init {
     observe: Vec<(String, String)>,
 
     /// Where vectors are stored, such as registry.example/shop
-    #[arg(long, value_name = "HOST/PATH", value_parser = name::text, required_unless_present_any = ["setup_only", "paths"])]
+    #[arg(long, value_name = "HOST/PATH", value_parser = name::text)]
     registry: Option<String>,
 
     /// The stages, in their order. The last of several needs an approval
@@ -190,11 +194,6 @@ pub(crate) struct Init {
     force: bool,
 }
 
-fn for_stage(text: &str) -> Result<(String, String), String> {
-    let (stage, value) = text.split_once('=').ok_or("it has to begin with a stage, as in prod=…")?;
-    Ok((name::namespace(stage)?, name::text(value)?))
-}
-
 fn other_host(text: &str) -> Result<(String, String), String> {
     for_stage(text)
         .ok()
@@ -205,6 +204,9 @@ fn other_host(text: &str) -> Result<(String, String), String> {
 impl Init {
     /// Runs the command.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        if self.paths.is_empty() && self.registry.is_none() && !self.setup_only {
+            return list_patterns();
+        }
         if let Some(job) = &mut self.ci {
             job.stage = self.ci_stage.take();
             self.ci_login.take().map_or(Ok(()), |cloud| job.log_in_with(cloud))?;
@@ -217,8 +219,12 @@ impl Init {
             return Err(Failure::Refused(format!("{file} exists already: {remedy}")));
         }
         match &self.paths[..] {
-            [pattern] if self.registry.is_none() && pattern.contains(['{', '*']) => {
-                return crate::git::apps::init::run(pattern, &self.stages, &self.cluster, self.project.as_deref());
+            [pattern]
+                if self.registry.is_none()
+                    && (pattern.contains(['{', '*']) || has_stage_keys(pattern, &self.stages)) =>
+            {
+                let stages = apps::stages(&self.stages, &self.from, &self.cluster)?;
+                return apps::run(pattern, &stages, self.project.as_deref());
             }
             [pattern] if pattern.contains("{app}") => {
                 return Err(Failure::Usage("a pattern of apps needs no registry: leave out --registry".into()));
@@ -303,6 +309,26 @@ impl Init {
             option.unwrap_or_default()
         ))
     }
+}
+
+fn list_patterns() -> Result<(), Failure> {
+    if let Ok(checkout) = Checkout::here()
+        && apps::list(&checkout, "init")?
+    {
+        say("")?;
+        return say("Nothing was written. To have Konfidence deploy this folder itself, add --registry.");
+    }
+    Err(Failure::Usage(
+        "found no stages in git with versions to promote: name their files, as in 'apps/{app}/values-{stage}.yaml'; \
+         to have Konfidence deploy this folder, --registry is required"
+            .into(),
+    ))
+}
+
+/// Returns whether `path` is a file that names all stages, and so may have the versions of each.
+fn has_stage_keys(path: &str, stages: &[String]) -> bool {
+    Path::new(path).is_file()
+        && manifest::read_text(Path::new(path)).is_ok_and(|text| stages.iter().all(|stage| text.contains(stage)))
 }
 
 /// Returns the text of `konfidence.yaml`. What could run side by side is a comment in it, until a person confirms that.

@@ -1,62 +1,123 @@
-//! `konfidence init PATTERN`: a `konfidence.yaml` for all apps of the checkout.
+//! `konfidence init` for the apps of a checkout: the patterns that fit it, and the `konfidence.yaml` for one of them.
 
 use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::internal::{self as apps, Apps, Trees};
+use konfidence_sdk::git::project::internal::{Layout, Proposal, ProposedStage, Survey};
 
 use crate::failure::Failure;
-use crate::format::{complain, data, say};
+use crate::format::{columns, complain, data, say, say_lines};
 use crate::git::checkout::{Checkout, may_be_yaml};
 
-pub(super) struct Proposal {
-    text: String,
-    pub(super) apps: Apps,
-    guesses: Vec<String>,
-    trees: Trees,
+/// Returns the stages that the options `--stages`, `--from` and `--cluster` describe.
+pub(crate) fn stages(
+    names: &[String],
+    from: &[(String, String)],
+    clusters: &[(String, String)],
+) -> Result<Vec<ProposedStage>, Failure> {
+    let position = |option: &str, name: &String| {
+        let position = names.iter().position(|known| known == name);
+        position.ok_or_else(|| Failure::Usage(format!("{option} names the stage {name}: add that to --stages")))
+    };
+    let mut stages: Vec<_> = names.iter().map(|name| ProposedStage::new(name)).collect();
+    for (name, source) in from {
+        let index = position("--from", name)?;
+        if !names[..index].contains(source) {
+            return Err(Failure::Usage(format!(
+                "--from {name}={source}: name a source that comes before {name} in --stages"
+            )));
+        }
+        stages[index].from = Some(source.clone());
+    }
+    for (name, cluster) in clusters {
+        stages[position("--cluster", name)?].clusters.push(cluster.clone());
+    }
+    Ok(stages)
 }
 
-pub(super) fn propose(
-    checkout: &Checkout,
-    remote: &Remote,
-    pattern: &str,
-    stages: &[(String, Vec<String>)],
-    project: Option<&str>,
-) -> Result<Proposal, Failure> {
-    let pattern = pattern.trim_start_matches("./");
-    let ending = pattern.rsplit(['*', '}']).next().unwrap_or_default();
-    let tree = checkout.tree(|name| may_be_yaml(name) || name.ends_with(ending))?;
+/// Returns a remote for a proposal that is not written, so that the checkout needs none.
+pub(super) fn no_remote() -> Remote {
+    Remote::new("file:///trial", "main")
+}
+
+/// Reads the files and the history, and says what it could not read.
+pub(super) fn survey(checkout: &Checkout, remote: Remote, pattern: Option<&str>) -> Result<Survey, Failure> {
+    let (history, gap) = checkout.history();
+    if let Some(gap) = gap {
+        complain(format!(
+            "warning: the older history was not examined for the order of the stages, for separate builds, or for versions that move together: {gap}"
+        ));
+    }
+    let ending = pattern.and_then(|pattern| pattern.trim_start_matches("./").rsplit(['*', '}']).next());
+    let tree = checkout
+        .tree(|name| may_be_yaml(name) || history.has_changed(name) || ending.is_some_and(|end| name.ends_with(end)))?;
     let repository =
         remote.url.trim_end_matches('/').trim_end_matches(".git").rsplit(['/', ':']).next().unwrap_or_default();
     let repository =
         format!("{:.30}", repository.to_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-"));
-    let (text, guesses) =
-        apps::propose(project.unwrap_or(repository.trim_matches('-')), remote, pattern, stages, &tree)
-            .map_err(Failure::Refused)?;
-    let apps = Apps::parse(&text).unwrap_or(Err("no app was found".into())).map_err(Failure::Refused)?;
-    Ok(Proposal { text, apps, guesses, trees: [(remote.branch.clone(), tree)].into() })
+    Ok(Survey { project: repository.trim_matches('-').into(), remote, tree, history })
 }
 
-pub(crate) fn run(
-    pattern: &str,
-    stages: &[String],
-    clusters: &[(String, String)],
-    project: Option<&str>,
-) -> Result<(), Failure> {
-    if let Some((name, _)) = clusters.iter().find(|(name, _)| !stages.contains(name)) {
-        return Err(Failure::Usage(format!("--cluster names the stage {name}: add that to --stages")));
+/// Returns the proposal for a pattern. If that has no app, prints the reasons and fails.
+pub(super) fn propose(survey: &Survey, pattern: &str, stages: &[ProposedStage]) -> Result<Proposal, Failure> {
+    let proposal = survey.propose(pattern.trim_start_matches("./"), stages).map_err(Failure::Refused)?;
+    if proposal.table.is_empty() {
+        remark(&proposal.notes, &proposal.warnings);
+        return Err(Failure::Refused(
+            "no app has anything to promote, for the reasons above; nothing was written".into(),
+        ));
     }
-    let clusters_of = |stage: &String| {
-        clusters.iter().filter(|(name, _)| name == stage).map(|(_, cluster)| cluster.clone()).collect()
-    };
-    let stages: Vec<_> = stages.iter().map(|stage| (stage.clone(), clusters_of(stage))).collect();
+    Ok(proposal)
+}
+
+pub(super) fn remark(notes: &[String], warnings: &[String]) {
+    notes.iter().map(|note| format!("note: {note}")).for_each(complain);
+    warnings.iter().map(|warning| format!("warning: {warning}")).for_each(complain);
+}
+
+fn describe(layout: &Layout, command: &str) -> String {
+    let counted = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let names: Vec<_> = layout.stages.iter().map(|stage| &*stage.name).collect();
+    let sources =
+        layout.stages.iter().filter_map(|stage| Some(format!(" --from {}={}", stage.name, stage.from.as_ref()?)));
+    format!(
+        "\n{} in {} ({} in the history, {}):\n  konfidence {command} '{}' --stages {}{}",
+        counted(layout.apps, "app"),
+        names.join(", "),
+        counted(layout.promotions, "promotion"),
+        counted(layout.warnings, "warning"),
+        layout.pattern.replace('\'', r"'\''"),
+        names.join(","),
+        sources.collect::<String>()
+    )
+}
+
+/// Lists the patterns that fit the checkout, each as a line for `command`. Returns whether there are any.
+pub(crate) fn list(checkout: &Checkout, command: &str) -> Result<bool, Failure> {
+    let (layouts, refusals) = survey(checkout, no_remote(), None)?.layouts();
+    remark(&refusals, &[]);
+    if !layouts.is_empty() {
+        say("These patterns fit the repository. Check the stages, and run one of the commands.")?;
+        layouts.iter().try_for_each(|layout| say_lines(&describe(layout, command)))?;
+    }
+    Ok(!layouts.is_empty())
+}
+
+pub(crate) fn run(pattern: &str, stages: &[ProposedStage], project: Option<&str>) -> Result<(), Failure> {
     let checkout = Checkout::here()?;
-    let Proposal { text, apps, guesses, trees } = propose(&checkout, &checkout.remote()?, pattern, &stages, project)?;
-    let expansion = apps.expand(&trees).map_err(Failure::Refused)?;
-    data(super::table(&expansion))?;
-    expansion.remarks.iter().chain(&guesses).map(|remark| format!("note: {remark}")).for_each(complain);
-    if expansion.stages.is_empty() {
-        return Err(Failure::Refused("every app is left out: follow the notes above; nothing was written".into()));
+    let mut survey = survey(&checkout, checkout.remote()?, Some(pattern))?;
+    if let Some(project) = project {
+        survey.project = project.into();
     }
-    std::fs::write(FILE, &text).map_err(|why| Failure::Other(format!("cannot write {FILE}: {why}")))?;
-    say(format!("wrote {FILE} with {} lines; next: `konfidence try`, or `konfidence setup`", text.lines().count()))
+    let mut proposal = propose(&survey, pattern, stages)?;
+    if stages.iter().all(|stage| stage.clusters.is_empty()) {
+        proposal.notes.extend(survey.hint_on_clusters(&proposal));
+    }
+    let headers: Vec<_> = ["app".into()].into_iter().chain(stages.iter().map(|stage| stage.name.clone())).collect();
+    data(columns(&headers, &proposal.table))?;
+    remark(&proposal.notes, &proposal.warnings);
+    std::fs::write(FILE, &proposal.text).map_err(|why| Failure::Other(format!("cannot write {FILE}: {why}")))?;
+    say(format!(
+        "wrote {FILE} with {} lines; next: `konfidence try`, or `konfidence setup`",
+        proposal.text.lines().count()
+    ))
 }

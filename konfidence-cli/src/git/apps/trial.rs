@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::git::Remote;
+use konfidence_sdk::git::Credentials;
 use konfidence_sdk::git::project::internal::Apps;
 use tempfile::TempDir;
 
-use super::setup::{Options, Plan};
+use super::init;
+use super::setup;
 use crate::cluster::Cluster;
 use crate::console::ConsoleArgs;
 use crate::dev::Dev;
@@ -25,13 +26,18 @@ use crate::name;
 /// your checkout, never contacts its remote, and removes the clone at the end.
 #[derive(Args)]
 pub(crate) struct Try {
-    /// The files with the versions, such as 'apps/{app}/values-{stage}.yaml' [default: the apps of konfidence.yaml]
+    /// The files with the versions, such as 'apps/{app}/values-{stage}.yaml' [default: the apps of konfidence.yaml;
+    /// without that, it lists the patterns that fit]
     #[arg(value_parser = name::text)]
     pattern: Option<String>,
 
     /// With a pattern: the stages, in their order
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
     stages: Vec<String>,
+
+    /// With a pattern: the earlier stage that a stage follows; may be repeated [default: the one before it]
+    #[arg(long, value_name = "STAGE=SOURCE", value_parser = name::for_stage, requires = "pattern")]
+    from: Vec<(String, String)>,
 
     #[command(flatten)]
     console: ConsoleArgs,
@@ -41,16 +47,26 @@ impl Try {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let checkout = Checkout::here()?;
-        let apps = match &self.pattern {
-            Some(pattern) => {
-                let stages: Vec<_> = self.stages.iter().map(|stage| (stage.clone(), Vec::new())).collect();
-                super::init::propose(&checkout, &Remote::new("file:///trial", "main"), pattern, &stages, None)?.apps
-            }
-            None => super::in_file(Path::new(FILE))?.ok_or_else(|| {
-                Failure::Usage(format!("this folder has no {FILE} with `apps`: name a pattern, such as 'apps/{{app}}/values-{{stage}}.yaml'"))
-            })?,
+        let mut warnings = Vec::new();
+        let apps = if let Some(pattern) = &self.pattern {
+            let stages = init::stages(&self.stages, &self.from, &[])?;
+            let proposal =
+                init::propose(&init::survey(&checkout, init::no_remote(), Some(pattern))?, pattern, &stages)?;
+            warnings = proposal.warnings;
+            Apps::parse(&proposal.text).transpose().map_err(Failure::Refused)?
+        } else {
+            super::in_file(Path::new(FILE))?
         };
-        Box::pin(Dev::for_git()?.with_trial(Trial::new(&checkout, &apps)?, self.console).run()).await
+        let Some(apps) = apps else {
+            if init::list(&checkout, "try")? {
+                return Ok(());
+            }
+            return Err(Failure::Usage(format!(
+                "found neither a {FILE} with `apps` nor stages with versions to promote: name a pattern, such as 'apps/{{app}}/values-{{stage}}.yaml'"
+            )));
+        };
+        let trial = Trial { warnings, ..Trial::new(&checkout, &apps)? };
+        Box::pin(Dev::for_git()?.with_trial(trial, self.console).run()).await
     }
 }
 
@@ -58,6 +74,9 @@ impl Try {
 pub(crate) struct Trial {
     folder: TempDir,
     apps: Apps,
+    /// How the trial differs from a real set-up.
+    notes: Vec<String>,
+    warnings: Vec<String>,
 }
 
 /// Commits all files of a private clone, without the user's hooks and signature.
@@ -99,13 +118,34 @@ impl Trial {
             &[&clone[..], &["--config=pull.rebase=true", "--branch", first, "origin", "work"]].concat(),
         )?;
         let text = apps.for_trial(&format!("file://{}", origin.display()).replace(' ', "%20"));
-        let trial = Self { folder, apps: Apps::parse(&text).unwrap_or(Err(String::new())).map_err(Failure::Other)? };
+        let simulated = Apps::parse(&text).unwrap_or(Err(String::new())).map_err(Failure::Other)?;
+        let mut trial = Self { folder, apps: simulated, notes: apps.notes_on_trial(), warnings: Vec::new() };
+        // The clone has to end on the first stage's branch.
+        for branch in branches.into_iter().filter(|branch| *branch != first).chain([first]) {
+            trial.remove_updaters(branch)?;
+        }
         // The team's own file may be a link that leads out of the clone.
         _ = std::fs::remove_file(trial.work().join(FILE));
         std::fs::write(trial.work().join(FILE), text).map_err(Failure::other)?;
         git(&trial.work(), &["add", "--force", FILE])?;
         trial.push("Konfidence", "begin the trial")?;
         Ok(trial)
+    }
+
+    /// Removes the comments of other updaters from a branch, because they would make its stages read-only.
+    fn remove_updaters(&mut self, branch: &str) -> Result<(), Failure> {
+        let clone = Checkout { root: self.work() };
+        git(&clone.root, &["-c", "core.hooksPath=.git/none", "switch", "--guess", branch])?;
+        let cleaned = self.apps.without_updaters(branch, &clone.tree(|name| self.apps.matches(name))?.files);
+        let Some(example) = cleaned.keys().next() else { return Ok(()) };
+        for (file, text) in &cleaned {
+            std::fs::write(clone.root.join(file), text).map_err(Failure::other)?;
+        }
+        self.notes.push(format!(
+            "in its private clone, the trial has removed comments like `$imagepolicy` from later stages, as in {example}; \
+             after a real `konfidence setup`, an app's stage is read-only until you remove them"
+        ));
+        self.push("Konfidence", "remove the comments of other updaters")
     }
 
     pub(crate) fn work(&self) -> PathBuf {
@@ -125,9 +165,13 @@ impl Trial {
     /// Sets the project up, and returns the table of its apps and the remarks on those.
     pub(crate) async fn set_up(&self, embedded: &Embedded) -> Result<(String, Vec<String>), Failure> {
         let cluster = Cluster::new(embedded.client(), self.apps.project.name.clone(), embedded.url());
-        let plan = Plan::new(&cluster, &self.apps, Options::default()).await?;
-        plan.apply().await?;
-        Ok((super::table(&plan.expansion), plan.expansion.remarks))
+        let plan = setup::plan(&cluster, &setup::request(&cluster, &self.apps)).await?;
+        let trees = self.apps.read(&crate::git::program(), &Credentials::default()).await.map_err(Failure::Other)?;
+        let expansion = self.apps.expand(&trees).map_err(Failure::Other)?;
+        let targets = expansion.stages.iter().map(|stage| stage.target.clone()).collect();
+        crate::simulate::git::create_applications(embedded.client(), targets).await?;
+        setup::apply(&cluster, &plan).await?;
+        Ok((setup::table(&plan), plan.notes))
     }
 
     /// Sets the project up, and says how to go on.
@@ -135,7 +179,7 @@ impl Trial {
         complain("setting the apps up in a private clone");
         let (table, remarks) = self.set_up(embedded).await?;
         data(table)?;
-        remarks.iter().map(|remark| format!("note: {remark}")).for_each(complain);
+        init::remark(&[remarks, self.notes.clone()].concat(), &self.warnings);
         let first = &self.apps.environments[0].name;
         say_lines(&format!(
             "\nThe trial runs in a private clone. In another terminal:\n\n  cd '{}'\n  export KUBECONFIG='{}'\n  konfidence status\n\n\

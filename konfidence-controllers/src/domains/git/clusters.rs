@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use futures::{StreamExt, future};
 use konfidence_sdk::git::{ClusterCache, Clusters};
 use konfidence_sdk::pipeline::ProbeError;
-use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
@@ -63,6 +63,18 @@ impl Clusters for WatchedClusters {
         cache.clone()
     }
 
+    async fn git_repositories(&self, kubeconfig: Option<&str>) -> Result<Vec<Value>, String> {
+        let client =
+            client_for(self.own.get(), kubeconfig).await.map_err(|error| format!("it {}", describe(&error)))?;
+        let kind = ApiResource::from_gvk(&GroupVersionKind::gvk("source.toolkit.fluxcd.io", "v1", "GitRepository"));
+        let api = Api::<DynamicObject>::all_with(client, &kind);
+        match timeout(TIMEOUT, api.list(&ListParams::default())).await.map_err(|_| "timed out")? {
+            Ok(listed) => Ok(listed.iter().map(|repository| json!(repository)).collect()),
+            Err(kube::Error::Api(status)) => Err(format!("HTTP status {}", status.code)),
+            Err(error) => Err(format!("it {}", describe(&kubeconfig::unreachable(&error)))),
+        }
+    }
+
     async fn nudge(&self, kubeconfig: &str, kind: &ApiResource, patch: &Value) {
         let Ok(client) = connect(kubeconfig).await else { return };
         let [namespace, name] = ["namespace", "name"].map(|key| patch["metadata"][key].as_str().unwrap_or_default());
@@ -85,15 +97,18 @@ async fn expire(caches: Arc<Caches>, kubeconfig: Option<String>) {
 
 async fn keep_following(own: Option<Client>, kubeconfig: Option<String>, cache: ClusterCache) {
     loop {
-        let client = match &kubeconfig {
-            Some(kubeconfig) => connect(kubeconfig).await,
-            None => own.clone().ok_or_else(silence),
-        };
-        cache.lose(match client {
+        cache.lose(match client_for(own.as_ref(), kubeconfig.as_deref()).await {
             Ok(client) => describe(&follow(&client, &cache).await),
             Err(error) => describe(&error),
         });
         sleep(HEARTBEAT).await;
+    }
+}
+
+async fn client_for(own: Option<&Client>, kubeconfig: Option<&str>) -> Result<Client, ProbeError> {
+    match kubeconfig {
+        Some(kubeconfig) => connect(kubeconfig).await,
+        None => own.cloned().ok_or_else(silence),
     }
 }
 

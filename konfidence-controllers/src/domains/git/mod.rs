@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use konfidence_kube::process::Controller;
 use konfidence_registry::GitProgram;
-use konfidence_sdk::git::{AllPullRequests, GitReleases, Settings};
+use konfidence_sdk::git::{AllPullRequests, GitReleases, NewApps, Settings};
 use konfidence_sdk::kernel::{ApiVerb, Permission};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::types::delivery::VectorActivation;
@@ -34,6 +34,10 @@ struct Flags {
     /// Git: seconds between two reads of a repository with apps [default: 20]
     #[arg(long, env = "KONFIDENCE_GIT_INTERVAL", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
     git_interval: Option<u64>,
+
+    /// Git: create the Stages of new apps, in the projects that were set up with --auto-join
+    #[arg(long, env = "KONFIDENCE_GIT_AUTO_JOIN")]
+    git_auto_join: bool,
 }
 
 impl Assemble for Flags {
@@ -50,6 +54,13 @@ impl Assemble for Flags {
         let releases = releases.with_clusters(clusters.clone());
         let all_pull_requests = AllPullRequests::new(releases.clone());
         let connected = releases.clone();
+        if self.git_auto_join {
+            let clusters = clusters.clone();
+            parts.run(Controller::new(NewApps::new(releases.clone())).through(move |store| {
+                clusters.connect(store.client().clone());
+                Arc::new(store)
+            }));
+        }
         parts.run(Controller::new(releases.clone()).through(move |store| {
             releases.connect(store.clone());
             clusters.connect(store.client().clone());

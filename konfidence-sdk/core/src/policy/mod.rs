@@ -69,6 +69,15 @@ pub use verification::{VerificationStore, Verifications};
 
 pub use crate::internal::marks::{has_gone_back, is_active};
 
+/// What the set-up of a project needs. It is not promised to other programs.
+#[doc(hidden)]
+pub mod internal {
+    /// Returns the mistake for which the controller would close the Stages that have `check`.
+    pub fn mistake_in_check(check: &konfidence_types::policy::Check) -> Option<String> {
+        super::checks::mistake(check)
+    }
+}
+
 use crate::clock::SystemClock;
 use crate::event::NoEvents;
 use crate::internal::marks::{ABORTED, MARK, Marked, RECALLED, is_unproven};

@@ -24,6 +24,13 @@ pub(super) fn reverts_by_itself(record: &Record, field: &GitField) -> bool {
 
 /// Returns why the commit of `goal` may not be made, and notes in the record since when it waits for a consent.
 pub(super) fn check(view: &View, record: &mut Record, goal: &Goal<'_>) -> Option<Verdict> {
+    if access::is_read_only(&view.target) {
+        let remedy = "remove its comments, such as `$imagepolicy`, and run `konfidence setup`";
+        return Some((
+            InvalidLandscape,
+            format!("another updater writes this stage, so nothing is committed; {remedy}"),
+        ));
+    }
     for sibling in &view.siblings {
         if let Some(field) = sibling.target.as_ref().and_then(|other| access::shared_field(&view.target, other)) {
             let message = format!(
@@ -50,7 +57,7 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
     let downgraded = changing.into_iter().find(may_lose_data).filter(|_| goal.cause == Cause::Failure);
     let of_data = downgraded.map(|field| {
         let verb = if view.is_recall() { "resume" } else { "rollback" };
-        let remedy = format!("run `konfidence {verb} stage/{}`, or set `revert: true` for its field", view.name());
+        let remedy = format!("run `konfidence {verb} {}`, or set `revert: true` for its field", view.argument());
         let message =
             format!("an older {} could lose data, so it is not reverted automatically; {remedy}", field.component);
         (ReturnFailed, message)

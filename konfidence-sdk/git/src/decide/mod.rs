@@ -153,10 +153,10 @@ fn keep_unreadable_record(view: &View, fault: &str, now: Timestamp) -> Vec<Step<
     let message = format!(
         "the record in the status of DeploymentTarget {} does not parse ({}), so nothing is written to git; upgrade the \
          controllers if a newer release has written it, or else close this stage's open pull request and rebuild the record \
-         from git with `konfidence resume stage/{}`",
+         from git with `konfidence resume {}`",
         Key::of(&*view.deployment_target),
         foreign(fault),
-        view.name()
+        view.argument()
     );
     reports::refusal(view, &(DeployerReason::InvalidLandscape, message), now)
 }

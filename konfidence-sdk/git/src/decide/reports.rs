@@ -124,7 +124,11 @@ impl Findings<'_> {
         }
         match obstacle {
             None if committed.is_adopted && committed.phase.failure() == Some(Aborted::Automatically) => {
-                let remedy = format!("commit a correction, or run `konfidence rollback stage/{}`", view.name());
+                let remedy = if crate::access::is_read_only(&view.target) {
+                    "publish a corrected version for its updater".into()
+                } else {
+                    format!("commit a correction, or run `konfidence rollback {}`", view.argument())
+                };
                 (
                     Replaced,
                     format!(

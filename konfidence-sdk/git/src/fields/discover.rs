@@ -1,8 +1,9 @@
 //! The fields that `konfidence init` proposes. They are guessed from the usual keys, so a person confirms them.
 
-use konfidence_sdk_base::located::{self, Content, Node, ScalarStyle};
+use konfidence_sdk_base::located::{Content, Node, ScalarStyle};
 use konfidence_types::git::GitField;
 
+use super::parsed;
 use super::path::join;
 
 /// The keys that tell the elements of a list apart.
@@ -50,6 +51,9 @@ pub(crate) fn repository_of(base: &str) -> &str {
 
 /// Returns a field for each line that ends with `# konfidence: COMPONENT`.
 pub(super) fn marked_lines(file: &str, text: &str) -> Vec<GitField> {
+    if !text.contains("# konfidence: ") {
+        return Vec::new();
+    }
     let fields = text.lines().filter_map(|line| line.rsplit_once("# konfidence: ")).map(|(_, component)| {
         let mut field = GitField::default();
         field.component = component.trim().into();
@@ -62,9 +66,7 @@ pub(super) fn marked_lines(file: &str, text: &str) -> Vec<GitField> {
 /// Returns why nothing is found in a file that may well have a version.
 pub(crate) fn why_skipped(file: &str, text: &str) -> Option<String> {
     let may_have_version = ["tag", "Tag", "image", "version"].iter().any(|word| text.contains(&format!("{word}:")));
-    let line = located::parse(text.trim_start_matches('\u{feff}'))
-        .err()
-        .filter(|_| may_have_version && marked_lines(file, text).is_empty())?;
+    let line = parsed::documents(text).err().filter(|_| may_have_version && marked_lines(file, text).is_empty())?;
     Some(format!("{file}:{line}: {NOT_YAML}"))
 }
 
@@ -73,9 +75,23 @@ pub(super) const NOT_YAML: &str =
 
 /// Returns the likely fields of one file. A field has no `image` if the file does not name that.
 pub(crate) fn discover(stage: &str, file: &str, text: &str) -> Vec<GitField> {
-    let Ok(documents) = located::parse(text.trim_start_matches('\u{feff}')) else { return marked_lines(file, text) };
-    let mut search = Search { file, document: None, found: Vec::new() };
-    for document in &documents {
+    discover_all(stage, file, text).0
+}
+
+/// A value of one word, which may be a version.
+pub(crate) struct Scalar {
+    pub(crate) path: String,
+    pub(crate) key: String,
+    pub(crate) value: String,
+}
+
+/// Returns the likely fields of one file, and all values that were considered.
+pub(crate) fn discover_all(stage: &str, file: &str, text: &str) -> (Vec<GitField>, Vec<Scalar>) {
+    let Ok(documents) = parsed::documents(text) else {
+        return (marked_lines(file, text), Vec::new());
+    };
+    let mut search = Search { file, document: None, found: Vec::new(), scalars: Vec::new() };
+    for document in documents.iter() {
         let title =
             || Some(format!("{}/{}", document.get("kind")?.text()?, document.get("metadata")?.get("name")?.text()?));
         search.document = title().filter(|_| documents.len() > 1);
@@ -97,17 +113,18 @@ pub(crate) fn discover(stage: &str, file: &str, text: &str) -> Vec<GitField> {
             field.image = url.map(str::to_owned);
         }
     }
-    search.found
+    (search.found, search.scalars)
 }
 
 struct Search<'a> {
     file: &'a str,
     document: Option<String>,
     found: Vec<GitField>,
+    scalars: Vec<Scalar>,
 }
 
 /// Returns the form of a value that holds a tag, a digest or both.
-pub(super) fn form_of(version: &str) -> &'static str {
+pub(crate) fn form_of(version: &str) -> &'static str {
     match version.find("sha256:") {
         None => "{tag}",
         Some(0) => "{digest}",
@@ -130,10 +147,11 @@ impl Search<'_> {
     /// `owner` is the nearest key that could name a component.
     fn walk(&mut self, node: &Node, path: &str, owner: &str) {
         if let Content::Scalar(text, ScalarStyle::Literal) = &node.content {
-            located::parse(text).unwrap_or_default().iter().for_each(|inner| self.walk(inner, path, owner));
+            parsed::documents(text).unwrap_or_default().iter().for_each(|inner| self.walk(inner, path, owner));
         }
         for element in node.items() {
-            if let Some((base, _)) = element.text().and_then(|text| text.split_once("?ref=")) {
+            if let Some((base, revision)) = element.text().and_then(|text| text.split_once("?ref=")) {
+                self.scalars.push(Scalar { path: path.into(), key: "ref".into(), value: revision.into() });
                 self.add(
                     path.into(),
                     &format!("{}-ref", repository_of(base)),
@@ -149,6 +167,7 @@ impl Search<'_> {
             if let Some(value) =
                 value.text().filter(|value| !value.is_empty() && !value.contains([' ', '\n', '$', '{', '*']))
             {
+                self.scalars.push(Scalar { path: join(path, key), key: key.into(), value: value.into() });
                 self.judge(node, join(path, key), owner, (key, value));
             }
             self.walk(

@@ -6,11 +6,25 @@ use konfidence_sdk_base::located::{self, Content, Node, ScalarStyle};
 use konfidence_types::git::GitField;
 
 use super::form::{self, Form};
+use super::parsed;
 use super::path::{self, Segment};
 use crate::fault::Fault;
 
 /// The comments by which Flux's image automation and Renovate find the values that they change.
 const OTHER_UPDATERS: [&str; 2] = ["$imagepolicy", "# renovate:"];
+
+/// Returns `text` without the comments of other updaters, if it has any.
+pub(crate) fn without_updaters(text: &str) -> Option<String> {
+    let mut cleaned = String::new();
+    for line in text.split_inclusive('\n') {
+        let mark = OTHER_UPDATERS.iter().filter_map(|mark| line.find(mark)).min();
+        match mark.and_then(|mark| line[..=mark].rfind('#')) {
+            Some(comment) => cleaned.extend([line[..comment].trim_end(), &line[line.trim_end().len()..]]),
+            None => cleaned.push_str(line),
+        }
+    }
+    (cleaned != text).then_some(cleaned)
+}
 
 pub(super) struct Place {
     /// The value, without its quotes.
@@ -92,7 +106,7 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
     let segments = path::parse(path)
         .ok_or_else(|| Fault::Target(format!("`{path}` is no path; write one like images[name=web].newTag")))?;
     let yaml = text.trim_start_matches('\u{feff}');
-    let documents = located::parse(yaml).map_err(|line| {
+    let documents = parsed::documents(text).map_err(|line| {
         Fault::at(
             file,
             line,

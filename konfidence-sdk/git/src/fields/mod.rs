@@ -4,6 +4,7 @@ pub(crate) mod discover;
 pub(crate) mod form;
 mod locate;
 pub(crate) mod owners;
+pub(crate) mod parsed;
 pub(crate) mod path;
 pub(crate) mod patterns;
 #[cfg(test)]
@@ -15,6 +16,7 @@ pub(crate) use form::{Form, is_chart, is_git_ref, is_pinned};
 use konfidence_sdk_base::located::{self, Content, Node};
 use konfidence_types::git::{GitField, GitTarget};
 use locate::locate;
+pub(crate) use locate::without_updaters;
 use path::Segment;
 use serde_json::Value;
 

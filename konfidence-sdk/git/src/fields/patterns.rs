@@ -1,13 +1,15 @@
 //! The fields that a path with wildcards, such as `**.image.tag` or `images[name=*].newTag`, stands for in one file (V27).
 
-use konfidence_sdk_base::located::{self, Content, Node, ScalarStyle};
+use std::collections::BTreeSet;
+
+use konfidence_sdk_base::located::{Content, Node, ScalarStyle};
 use konfidence_types::git::GitField;
 
 use super::discover::{NOT_YAML, chart_in, form_of, image_in, marked_lines, plain_name, repository_of, selector};
 use super::path::{self, Segment, join};
-use super::{form, is_chart, is_git_ref};
+use super::{form, is_chart, is_git_ref, parsed};
 use crate::fault::Fault;
-use crate::glob;
+use crate::glob::{self, APP};
 use crate::observe::image_name;
 
 /// Returns the fields that `pattern` matches in the `text` of its file. The component of each is what the file calls its image
@@ -24,12 +26,19 @@ pub(crate) fn expand(pattern: &GitField, text: &str) -> Result<Vec<GitField>, Fa
         });
         return Ok(fields.collect());
     };
-    let documents = match located::parse(text.trim_start_matches('\u{feff}')) {
+    let documents = match parsed::documents(text) {
         Err(_) if !marked.is_empty() => return Ok(Vec::new()),
         documents => documents.map_err(|line| Fault::at(&pattern.file, line, NOT_YAML))?,
     };
+    // Most files lack the last key, and need no search.
+    if let Some(Segment::Key(key)) = segments.last()
+        && !key.contains('*')
+        && !text.contains(key)
+    {
+        return Ok(Vec::new());
+    }
     let mut search = Search { pattern, document: None, found: Vec::new() };
-    for document in &documents {
+    for document in documents.iter() {
         let title =
             || Some(format!("{}/{}", document.get("kind")?.text()?, document.get("metadata")?.get("name")?.text()?));
         if pattern.document.as_ref().is_none_or(|wanted| title().is_some_and(|title| glob::fits(wanted, &title))) {
@@ -38,6 +47,25 @@ pub(crate) fn expand(pattern: &GitField, text: &str) -> Result<Vec<GitField>, Fa
         }
     }
     Ok(search.found)
+}
+
+/// Returns the texts that `{app}` stands for in the path of `pattern` (V68).
+pub(crate) fn apps_in_path(pattern: &GitField, text: &str) -> Result<BTreeSet<String>, Fault> {
+    let with_app = |app: &str| {
+        let mut field = pattern.clone();
+        for text in [&mut field.path, &mut field.document, &mut field.value].into_iter().flatten() {
+            *text = text.replace(APP, app);
+        }
+        field
+    };
+    let keys = |field: &GitField| path::keys(field.path.as_deref().unwrap_or_default());
+    // In a key, a star also stands for slashes.
+    let wanted = keys(pattern).into_iter().find(|key| key.contains(APP)).unwrap_or_default().replace('*', "**");
+    let all = expand(&with_app("*"), text)?;
+    let mut apps: BTreeSet<_> =
+        all.iter().flat_map(keys).filter_map(|key| Some(glob::find(&wanted, &key)?.app?.to_owned())).collect();
+    apps.retain(|app| expand(&with_app(app), text).is_ok_and(|found| !found.is_empty()));
+    Ok(apps)
 }
 
 /// Returns the path and the form with which `init` finds `field`, and those like it in other apps.
@@ -79,7 +107,7 @@ impl Search<'_> {
             ([], Content::Alias) => self.add(parent, path, "alias:alias"),
             ([], _) => node.items().iter().filter_map(Node::text).for_each(|value| self.add(node, path, value)),
             (_, Content::Scalar(text, ScalarStyle::Literal)) => {
-                located::parse(text)
+                parsed::documents(text)
                     .unwrap_or_default()
                     .iter()
                     .for_each(|inner| self.walk(inner, inner, path, segments));

@@ -52,8 +52,8 @@ impl App {
 
 fn observes(target: &GitTarget, name: &Name) -> bool {
     let cluster = if name.cluster.is_empty() { OWN_CLUSTER } else { &name.cluster };
-    clusters_of(target).contains(&cluster)
-        && target.observe.contains(&format!("{:?}/{}/{}", name.kind, name.namespace, name.object))
+    let entry = format!("{:?}/{}/{}", name.kind, name.namespace, name.object);
+    clusters_of(target).contains(&cluster) && apps::observed_in(target, cluster).any(|own| *own == entry)
 }
 
 pub(super) fn complete(

@@ -96,6 +96,12 @@ impl View {
     }
 
     /// Returns how a command names the Stage.
+    pub(crate) fn argument(&self) -> String {
+        let name = self.stage.name_any();
+        if self.app.is_some() { format!("{name} --to {}", self.landscape) } else { format!("stage/{name}") }
+    }
+
+    /// Returns the Stage's name, after that of its Landscape if it is an app.
     pub(crate) fn name(&self) -> String {
         let name = self.stage.name_any();
         if self.app.is_some() { format!("{}/{name}", self.landscape) } else { name }

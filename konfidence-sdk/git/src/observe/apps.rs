@@ -8,7 +8,7 @@ use konfidence_types::git::GitTarget;
 use super::cache::Blind;
 use super::workloads::{Progress, Workload};
 use super::{Name, Neighbours, Observed, image_name};
-use crate::Clusters;
+use crate::{ClusterCache, Clusters};
 
 /// The name of the controllers' own cluster.
 pub(crate) const OWN_CLUSTER: &str = "in-cluster";
@@ -27,6 +27,34 @@ pub(crate) struct Sighting {
 pub(crate) fn clusters_of(target: &GitTarget) -> Vec<&str> {
     let named: Vec<_> = target.app.iter().flat_map(|app| &app.clusters).map(String::as_str).collect();
     if named.is_empty() { vec![OWN_CLUSTER] } else { named }
+}
+
+/// Returns the objects that `target` observes in one of its clusters.
+pub(crate) fn observed_in<'a>(target: &'a GitTarget, cluster: &str) -> impl Iterator<Item = &'a String> + use<'a> {
+    // The admin's list is checked against `observe`, so `matches` may only narrow that.
+    let matches = target.app.as_ref().and_then(|app| app.matches.get(cluster));
+    let matches = matches.filter(|matches| matches.iter().any(|entry| target.observe.contains(entry)));
+    target.observe.iter().filter(move |entry| matches.is_none_or(|matches| matches.contains(entry)))
+}
+
+/// Returns the cache of a cluster, if the admin has granted that.
+pub(crate) fn cache_of(
+    clusters: Option<&dyn Clusters>,
+    kubeconfigs: &Kubeconfigs,
+    cluster: &str,
+) -> Result<ClusterCache, Blind> {
+    let kubeconfig = match kubeconfigs.get(cluster) {
+        _ if cluster == OWN_CLUSTER => None,
+        Some(kubeconfig) => Some(kubeconfig.as_str()),
+        None => {
+            return Err(Blind::Lost(format!(
+                "is not granted; have an admin run `konfidence cluster grant {cluster} --from-context CONTEXT`"
+            )));
+        }
+    };
+    let clusters =
+        clusters.ok_or_else(|| Blind::Lost("cannot be read by this program; give it `with_clusters`".into()))?;
+    Ok(clusters.watch(kubeconfig))
 }
 
 /// Returns whether `image` is that of a field. One that names none may have the name of its component or its app.
@@ -48,17 +76,9 @@ pub(crate) fn observe(
 ) -> Sighting {
     let in_cluster = |cluster: &str| -> Result<Vec<Observed>, Blind> {
         let is_own = cluster == OWN_CLUSTER;
-        let kubeconfig = kubeconfigs.get(cluster).filter(|_| !is_own);
-        if !is_own && kubeconfig.is_none() {
-            return Err(Blind::Lost(format!(
-                "is not granted; have an admin run `konfidence cluster grant {cluster} --from-context CONTEXT`"
-            )));
-        }
-        let clusters =
-            clusters.ok_or_else(|| Blind::Lost("cannot be read by this program; give it `with_clusters`".into()))?;
-        let cache = clusters.watch(kubeconfig.map(String::as_str));
+        let cache = cache_of(clusters, kubeconfigs, cluster)?;
         let mut all = Vec::new();
-        for entry in &target.observe {
+        for entry in observed_in(target, cluster) {
             let Ok(name) = Name::parse(entry) else { continue };
             let name = Name { cluster: if is_own { String::new() } else { cluster.into() }, ..name };
             let is_shared = target.app.as_ref().is_some_and(|app| app.shared.contains(entry));

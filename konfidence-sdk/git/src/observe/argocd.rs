@@ -28,7 +28,7 @@ pub(crate) fn failed_hydration(application: &Body) -> Option<&Value> {
         .filter(|it| has_hydrator(application) && it["phase"] == "Failed")
 }
 
-fn is_in_repository(source: &Value, target: &GitTarget) -> bool {
+pub(crate) fn is_in_repository(source: &Value, target: &GitTarget) -> bool {
     identity(text(&source["repoURL"])) == identity(&target.url)
 }
 

@@ -98,6 +98,19 @@ impl ClusterCache {
         self.lock().blindness() == Some(Blind::Connecting)
     }
 
+    /// Returns each Application, Kustomization and HelmRelease that may be listed.
+    pub(crate) fn appliers(&self) -> Result<Vec<(Kind, Body)>, Blind> {
+        let state = self.lock();
+        state.blindness().map_or(Ok(()), Err)?;
+        let mut appliers = Vec::new();
+        for kind in [Kind::Application, Kind::Kustomization, Kind::HelmRelease] {
+            let namespaces = state.objects.get(&format!("{kind:?}")).into_iter().flat_map(BTreeMap::values);
+            let bodies = namespaces.flat_map(BTreeMap::values).flat_map(|entry| serde_json::from_str(&entry.json));
+            appliers.extend(bodies.map(|body| (kind, body)));
+        }
+        Ok(appliers)
+    }
+
     pub(crate) fn observe(
         &self,
         name: Name,

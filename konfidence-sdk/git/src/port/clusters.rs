@@ -13,6 +13,13 @@ pub trait Clusters: Send + Sync + 'static {
     /// for the controllers' own cluster. It is called in every pass, and must not wait for the cluster.
     fn watch(&self, kubeconfig: Option<&str>) -> ClusterCache;
 
+    /// Lists Flux's `GitRepository` objects in all namespaces of that cluster, or says why that has failed.
+    ///
+    /// It is called only to find the objects that apply an app whose entry names none.
+    async fn git_repositories(&self, _kubeconfig: Option<&str>) -> Result<Vec<Value>, String> {
+        Err("this program does not implement `Clusters::git_repositories`".into())
+    }
+
     /// Sends a merge patch to the object that its `metadata` names. That only shortens a wait, so a failure is not reported.
     async fn nudge(&self, _kubeconfig: &str, _kind: &ApiResource, _patch: &Value) {}
 }

@@ -168,6 +168,17 @@ pub trait Git: Send + Sync + 'static {
     /// Commits of different files on the same parent may be pushed together, one on top of the other.
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError>;
 
+    /// Returns an error if the host would refuse a push with these credentials. It changes nothing, and the default checks nothing.
+    async fn check_push(&self, _remote: &Remote) -> Result<(), GitError> {
+        Ok(())
+    }
+
+    /// Returns what the host says about the branch's protection, and about the permissions of the credentials.
+    #[doc(hidden)]
+    async fn branch_rules(&self, remote: &Remote) -> Result<crate::project::internal::BranchRules, GitError> {
+        Err(GitError::Refused(format!("the rules of {} cannot be read", remote.url)))
+    }
+
     /// Returns the commits that `to` has and `from` lacks, newest first, and at most fifty.
     async fn log(&self, remote: &Remote, _from: &str, _to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         Err(GitError::Refused(format!("the history of {} cannot be read", remote.url)))

@@ -13,7 +13,7 @@ struct Applier {
     namespace: Option<String>,
     /// The file that declares it.
     file: String,
-    /// The folders and files that it applies, each with a final slash.
+    /// The folders and files that it applies, each with a final slash. The root is empty.
     folders: BTreeSet<String>,
     values_files: Vec<String>,
 }
@@ -55,7 +55,7 @@ fn namespace_above(files: &Files, file: &str) -> Option<String> {
 
 /// Adds `folder`, and the folders and files that its kustomization includes.
 fn reach(files: &Files, folder: &str, reached: &mut BTreeSet<String>) {
-    if !reached.insert(format!("{folder}/")) {
+    if !reached.insert(if folder.is_empty() { String::new() } else { format!("{folder}/") }) {
         return;
     }
     let Some(kustomization) = kustomization_in(files, folder) else { return };
@@ -66,7 +66,8 @@ fn reach(files: &Files, folder: &str, reached: &mut BTreeSet<String>) {
 }
 
 fn kustomization_in(files: &Files, folder: &str) -> Option<Node> {
-    let text = ["yaml", "yml"].iter().find_map(|ending| files.get(&format!("{folder}/kustomization.{ending}")))?;
+    let text =
+        ["yaml", "yml"].iter().find_map(|ending| files.get(&resolve(folder, &format!("kustomization.{ending}"))))?;
     located::parse(text).ok()?.into_iter().next()
 }
 
@@ -94,6 +95,10 @@ impl Applier {
             if let Some(folder) = folder {
                 reach(files, &resolve(folder, ""), &mut applier.folders);
             }
+        }
+        // The root of an OCI artifact or a bucket is not the root of this repository.
+        if text_at(spec, "sourceRef.kind").is_some_and(|kind| kind != "GitRepository") {
+            applier.folders.remove("");
         }
         Some(applier)
     }

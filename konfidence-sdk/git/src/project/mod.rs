@@ -8,6 +8,7 @@ mod hotfixes;
 mod naming;
 mod objects;
 mod proposal;
+mod repository;
 mod stages;
 
 use std::collections::BTreeSet;
@@ -39,6 +40,8 @@ pub mod internal {
     pub use super::appliers::Appliers;
     pub use super::apps::*;
     pub use super::host::{BranchRules, HostFinding, HostSetup};
+    pub use super::repository::{close_pull_request, examine_host, prove, prove_access, remarks_on_host, secret_with};
+    pub use crate::new_apps::APPS_JOINED;
     /// Its name in earlier releases.
     pub use crate::review::LandscapeStage as Placed;
     pub use crate::review::{LandscapeStage, Review, Run, review, warnings_of_versions};

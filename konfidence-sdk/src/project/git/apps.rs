@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::stages::recorded_namespace;
 use konfidence_types::delivery::DeploymentTarget;
@@ -12,11 +13,11 @@ use kube::ResourceExt;
 use serde_json::Value;
 
 use super::{Patience, SetupHost};
-use crate::git::project::internal::{Changes, Expansion, flow_of};
+use crate::git::project::internal::{Changes, Expansion, GIT_SETUP, flow_of, recorded};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::store::{Key, Precondition, Query, StoreError};
+use crate::store::{Key, Namespace, Precondition, Query, StoreError};
 
 /// Number of Stages that are applied at once.
 const CONCURRENCY: usize = 8;
@@ -32,21 +33,31 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     pub async fn compare_apps(&self, expansion: &Expansion<'_>) -> Result<Changes, ProjectError> {
         let entry = self.entry(false);
         let landscapes = entry.landscapes().await?;
-        let live = match entry.store.list_live(&Query::<DeploymentTarget>::all()).await {
-            Err(StoreError::Forbidden { .. }) => {
-                let mut own = Vec::new();
-                for namespace in landscapes.keys() {
-                    own.extend(entry.store.list_live(&Query::<DeploymentTarget>::within(namespace)).await?.items);
-                }
-                own
-            }
-            all => all?.items,
-        };
-        let live: Vec<_> = live.into_iter().map(std::sync::Arc::unwrap_or_clone).collect();
+        let live = entry.targets(&landscapes).await?;
         let mut changes = expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?;
         if !changes.changed.is_empty() {
             let targets = expansion.stages.iter().map(|stage| (&*stage.environment.name, &*stage.app, &stage.target));
             changes.offered_again = Box::pin(self.waiting_under(targets.collect())).await?;
+        }
+        Ok(changes)
+    }
+
+    /// Returns the same for a checkout, without a look at the clusters. Apps that will join by themselves do not count as new.
+    ///
+    /// # Errors
+    /// Those of [`compare_apps`](Self::compare_apps).
+    pub async fn compare_checkout(&self, mut expansion: Expansion<'_>) -> Result<Changes, ProjectError> {
+        let entry = self.entry(false);
+        let landscapes = entry.landscapes().await?;
+        let live = entry.targets(&landscapes).await?;
+        expansion.keep_matches(&recorded(&live, &landscapes));
+        let mut changes = expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?;
+        let namespace = entry.store.get_live(&Key::<Namespace>::cluster(&self.name)).await.ok().flatten();
+        if namespace
+            .and_then(|namespace| namespace.value(&GIT_SETUP))
+            .is_some_and(|record| record.follows(expansion.apps))
+        {
+            changes.new.clear();
         }
         Ok(changes)
     }
@@ -65,39 +76,78 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         for object in common {
             host.apply(object).await?;
         }
+        Ok(entry.apply_stages(&PlannedStage::all(expansion), host).await?)
+    }
+}
+
+/// One app in one stage, as the set-up applies it.
+pub(super) struct PlannedStage {
+    landscape: String,
+    key: Key<Stage>,
+    objects: [Value; 3],
+    /// Whether it has nothing to observe, and so adopts nothing.
+    pub(super) is_held: bool,
+}
+
+impl PlannedStage {
+    pub(super) fn all(expansion: &Expansion<'_>) -> Vec<Self> {
+        let planned = expansion.stages.iter().map(|stage| Self {
+            landscape: stage.environment.name.clone(),
+            key: Key::new(&stage.environment.namespace, &stage.app),
+            objects: expansion.objects_of(stage),
+            is_held: stage.unmatched().is_some(),
+        });
+        planned.collect()
+    }
+}
+
+impl Entry<'_> {
+    /// Applies the objects of each Stage, and waits until it has adopted what git has.
+    pub(super) async fn apply_stages(&self, stages: &[PlannedStage], host: &impl SetupHost) -> Result<(), PushesError> {
         let mut patience = Patience::default();
-        for stage in &expansion.apps.environments {
-            while !entry.landscapes().await?.contains_key(&stage.namespace) {
-                host.pause(
-                    patience
-                        .spend(format!("the Landscape {} is not ready: check that the controllers run", stage.name))?,
-                )
-                .await;
-            }
+        loop {
+            let ready = self.landscapes().await?;
+            let Some(stage) = stages.iter().find(|stage| !ready.contains_key(stage.key.namespace())) else { break };
+            let why = format!("the Landscape {} is not ready: check that the controllers run", stage.landscape);
+            host.pause(patience.spend(why)?).await;
         }
-        let applying = stream::iter(&expansion.stages).map(async |stage| {
-            for object in expansion.objects_of(stage) {
-                host.apply(&object).await?;
+        let applying = stream::iter(stages).map(async |stage| {
+            for object in &stage.objects {
+                host.apply(object).await?;
             }
             Ok::<_, PushesError>(())
         });
         applying.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
-        for stage in &expansion.stages {
-            let key = Key::<Stage>::new(&stage.environment.namespace, &stage.app);
+        for PlannedStage { landscape, key, .. } in stages.iter().filter(|stage| !stage.is_held) {
             let mut seconds = 0..ADOPTION_WAIT;
-            while let Some(empty) = entry.store.get_live(&key).await?.filter(|stored| stored.spec.vector.is_empty()) {
+            while let Some(empty) = self.store.get_live(key).await?.filter(|stored| stored.spec.vector.is_empty()) {
                 let remedy = InGit::of(&*empty).fault.unwrap_or("check that the controllers run the domain git".into());
-                seconds
-                    .next()
-                    .ok_or_else(|| PushesError::TimedOut(format!("{stage} has not adopted what git has: {remedy}")))?;
+                let why = format!("{landscape}/{} has not adopted what git has: {remedy}", key.name());
+                seconds.next().ok_or(PushesError::TimedOut(why))?;
                 host.pause(Duration::from_secs(1)).await;
             }
         }
         Ok(())
     }
-}
 
-impl Entry<'_> {
+    /// Returns the targets of all projects, or only those in the namespaces of `landscapes` if the user may read no others.
+    pub(super) async fn targets(
+        &self,
+        landscapes: &BTreeMap<String, String>,
+    ) -> Result<Vec<DeploymentTarget>, StoreError> {
+        let live = match self.store.list_live(&Query::<DeploymentTarget>::all()).await {
+            Err(StoreError::Forbidden { .. }) => {
+                let mut own = Vec::new();
+                for namespace in landscapes.keys() {
+                    own.extend(self.store.list_live(&Query::<DeploymentTarget>::within(namespace)).await?.items);
+                }
+                own
+            }
+            all => all?.items,
+        };
+        Ok(live.into_iter().map(std::sync::Arc::unwrap_or_clone).collect())
+    }
+
     /// Returns the names of the project's Landscapes, by their namespaces.
     pub(super) async fn landscapes(&self) -> Result<BTreeMap<String, String>, StoreError> {
         let all = self.store.list_live(&Query::<Landscape>::within(self.project)).await?.items;

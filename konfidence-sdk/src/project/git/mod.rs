@@ -2,8 +2,10 @@
 
 mod apps;
 mod new_rules;
+mod plan;
 mod push;
 mod setup;
+mod teardown;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +16,9 @@ use konfidence_types::git::GIT_TYPE;
 use konfidence_types::{Stage, VectorTemplate, condition};
 use kube::ResourceExt;
 
+pub use self::plan::{SetupPlan, SetupRequest};
 pub use self::setup::SetupHost;
+pub use self::teardown::{TeardownHost, TeardownPlan};
 use super::entry::Entry;
 use super::pushes::PushesError;
 use super::{Project, ProjectError, ReleaseStore, existing};

@@ -17,7 +17,7 @@ use crate::store::Key;
 /// The label of a flow that is not held yet, and needs an approval until it is. A second run goes on from there.
 const UNFINISHED: &str = "konfidence.cloud/setting-up";
 
-/// What [`Project::set_up_git`] needs of the program that runs it. An error of its own goes into [`PushesError::Host`].
+/// What [`Project::set_up`] and [`Project::set_up_git`] need of the program that runs them. An error of its own goes into [`PushesError::Host`].
 #[allow(async_fn_in_trait, reason = "the entry is generic, so its future is `Send` if those of the host are")]
 pub trait SetupHost {
     /// Applies an object of any kind, as `kubectl apply --server-side` does. A field that an earlier call had is removed.

@@ -16,6 +16,9 @@ use serde::Serialize;
 
 use super::LandscapeStage;
 
+/// The version of a Stage that has not read git.
+pub(super) const UNREAD: &str = "?";
+
 /// The state of a version in a stage, from the least to the most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
@@ -131,7 +134,7 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
         |version: &str, state| Cell { stage_name: stage.name_any(), version: version.into(), state, next: Vec::new() };
     let Some((present, entry)) = ledger.present().zip(ledger.entries.first()) else {
         let asked =
-            Versions::in_name(&stage.spec.vector).unwrap_or_else(|| Versions::from_iter([(stage.name_any(), "?")]));
+            Versions::in_name(&stage.spec.vector).unwrap_or_else(|| Versions::from_iter([(stage.name_any(), UNREAD)]));
         return asked.iter().map(|(name, version)| (name.into(), cell(version, State::Unknown))).collect();
     };
     let active = stage.status.as_ref().and_then(|status| ledger.versions(&status.active.as_ref()?.vector));

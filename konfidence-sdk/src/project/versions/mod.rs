@@ -17,7 +17,7 @@ use konfidence_sdk_core::internal::marks::Abort;
 use konfidence_sdk_core::internal::marks::holds::{is_renewal, promoted_by};
 pub use konfidence_sdk_core::internal::marks::ledger::Commit;
 pub use konfidence_sdk_core::internal::versions::{Change, Versions};
-use konfidence_types::{Stage, VectorPromotion};
+use konfidence_types::{Stage, VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
 
 pub use self::cells::{Cell, Next, State};
@@ -37,10 +37,25 @@ pub mod internal {
     pub use super::decisions::is_futile;
     pub use super::listing::Listing;
     pub use super::notes::summary;
-    pub use super::table::table;
+    pub use super::table::{hide_settled_apps, table};
     /// Its name in earlier releases.
     pub use crate::git::project::internal::LandscapeStage as Placed;
     pub use crate::git::project::internal::{LandscapeStage, review};
+
+    /// Returns the vectors that git has had in the Stage of an app, and in which a component has `version`.
+    pub fn vectors_with(stage: &konfidence_types::Stage, version: &str) -> Vec<String> {
+        let has_version = |vector: &String| {
+            super::Versions::in_name(vector)
+                .is_some_and(|all| all.iter().any(|(_, own)| own == version || tag(own) == version))
+        };
+        let entries = konfidence_sdk_core::internal::marks::apps::InGit::of(stage).vectors;
+        entries.into_iter().map(|entry| entry.vector).filter(has_version).collect()
+    }
+
+    /// Returns whether another updater writes the versions of a Stage.
+    pub fn is_read_only(stage: &konfidence_types::Stage) -> bool {
+        konfidence_sdk_core::internal::marks::apps::InGit::of(stage).is_read_only
+    }
 
     /// Returns whether a Stage shows that it is released through git.
     pub fn is_through_git(stage: &konfidence_types::Stage) -> bool {
@@ -104,7 +119,15 @@ impl Entry<'_> {
         let overview = self.promotions().overview(self.project).await?;
         let gates = unless_forbidden(self.policies().overview(self.project).await)?;
         let promotions = unless_forbidden(self.store.list(&Query::<VectorPromotion>::within(self.project)).await)?;
-        Ok(Some(table::table(&overview, &stages, &promotions.items, &gates, self.promotions().clock().now())))
+        let templates = unless_forbidden(self.store.list(&Query::<VectorTemplate>::within(self.project)).await)?;
+        Ok(Some(table::table(
+            &overview,
+            &stages,
+            &promotions.items,
+            &gates,
+            &templates.items,
+            self.promotions().clock().now(),
+        )))
     }
 
     async fn reviews(

@@ -2,14 +2,17 @@
 
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::versions::in_words;
 use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, RETURNED};
 use konfidence_types::git::UNREADY;
+use konfidence_types::{VectorTemplate, condition};
 use serde::Serialize;
 
 use super::LandscapeStage;
 use super::cells::{self, State, reported};
+use crate::git::project::internal::{APPS_JOINED, flow_of};
 use crate::kernel::{Fact, Remedy};
 use crate::policy::{GateKind, StageGates};
 use crate::project::commands::with_project;
@@ -46,8 +49,33 @@ impl Note {
         text: &str,
     ) -> Self {
         let text = with_project(&in_words(text, &|vector| landscape_stage.ledger.name(vector)), project);
+        let text = match landscape_stage.app() {
+            Some(app) => by_app(&text, app, &landscape_stage.landscape),
+            None => text,
+        };
         Self { apps: apps.into(), stage: landscape_stage.landscape.clone(), state, text }
     }
+}
+
+/// Rewrites the commands in `text`, which name a Stage or a config, so that they name the app and the stage.
+fn by_app(text: &str, app: &str, stage: &str) -> String {
+    let spellings = [format!("stage/{stage}/{app}"), format!("stage/{app}"), flow_of(app, stage)];
+    let parts = text.split('`').map(|part| match part.splitn(4, ' ').collect::<Vec<_>>()[..] {
+        ["konfidence", verb, object, rest]
+            if spellings.iter().any(|old| old == object) && !rest.split(' ').any(|word| word == "--to") =>
+        {
+            format!("konfidence {verb} {app} --to {stage} {rest}")
+        }
+        _ => part.to_owned(),
+    });
+    parts.collect::<Vec<_>>().join("`")
+}
+
+/// Returns a note for each new app that has not joined (V60).
+pub(super) fn of_new_apps(template: &VectorTemplate) -> Vec<Note> {
+    let joined = template.status.as_ref().and_then(|status| condition(&status.conditions, APPS_JOINED));
+    let lines = joined.into_iter().flat_map(|joined| joined.message.lines());
+    lines.map(|line| Note { apps: Vec::new(), stage: String::new(), state: State::Held, text: line.into() }).collect()
 }
 
 /// Returns all that a Stage says about itself, as one note.
@@ -87,6 +115,9 @@ pub(super) fn of_conditions(landscape_stage: &LandscapeStage, worst: State) -> V
     let aftermath = unmet(RETURNED).or(unmet(SERVING).filter(|_| is_aborted));
     texts.extend(aftermath.map(|condition| condition.message.clone()));
     texts.extend(reported(stage, REMARKS).map(|remarks| remarks.message.clone()));
+    if InGit::of(stage).is_read_only {
+        texts.push("read-only: another updater writes this stage, without gates or rollback".into());
+    }
     texts
 }
 
@@ -126,4 +157,19 @@ pub(super) fn merge(notes: &mut Vec<Note>) {
         is_same
     });
     notes.sort_by(|one, other| (other.state, &one.apps).cmp(&(one.state, &other.apps)));
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn v40_a_command_names_the_app_and_the_stage() {
+        for (text, expected) in [
+            ("run `konfidence retry stage/prod/cart -n shop`", "run `konfidence retry cart --to prod -n shop`"),
+            ("`konfidence resume cart-to-prod -n shop`", "`konfidence resume cart --to prod -n shop`"),
+            ("`konfidence retry stage/prod/cart-db -n shop`", "`konfidence retry stage/prod/cart-db -n shop`"),
+            ("`konfidence rollback stage/prod/cart --to v1`", "`konfidence rollback stage/prod/cart --to v1`"),
+        ] {
+            assert_eq!(super::by_app(text, "cart", "prod"), expected);
+        }
+    }
 }

@@ -1,14 +1,14 @@
 //! The table of a project's apps and stages (V40).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::apps::ADOPTED;
+use konfidence_sdk_core::internal::marks::apps::{ADOPTED, InGit};
 use konfidence_sdk_core::internal::marks::holds::is_renewal;
 use konfidence_sdk_core::internal::named::is_same_version;
-use konfidence_types::VectorPromotion;
+use konfidence_types::{VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
 use serde::Serialize;
 
@@ -18,6 +18,9 @@ use super::{LandscapeStage, Review, decisions, review};
 use crate::kernel::Remedy;
 use crate::policy::StageGates;
 use crate::promotion::{FlowOverview, Overview, WaitOverview};
+
+/// Maximum number of rows of a table that also shows the apps which are the same in all stages.
+const MAX_WHOLE: usize = 10;
 
 /// What is where in a project that is released through git, and what waits. Its texts are not escaped.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -44,6 +47,11 @@ pub struct Row {
 }
 
 impl Row {
+    /// Returns the name of its app, without that of the component.
+    pub fn app(&self) -> &str {
+        self.name.split('/').next().unwrap_or_default()
+    }
+
     /// Returns its most urgent state.
     pub fn state(&self) -> State {
         self.cells.iter().flatten().map(Cell::urgency).max().unwrap_or(State::Running)
@@ -55,6 +63,19 @@ impl Row {
         self.state() == State::Running
             && cells().zip(cells().skip(1)).all(|(one, next)| is_same_version(&one.version, &next.version))
     }
+}
+
+/// Removes the apps that are the same in all stages from a long table, and returns their number.
+pub fn hide_settled_apps(rows: &mut Vec<Row>) -> usize {
+    if rows.len() <= MAX_WHOLE {
+        return 0;
+    }
+    let mut settled: BTreeSet<_> = rows.iter().map(|row| row.app().to_owned()).collect();
+    for row in rows.iter().filter(|row| !row.is_settled()) {
+        settled.remove(row.app());
+    }
+    rows.retain(|row| !settled.contains(row.app()));
+    settled.len()
 }
 
 /// A table while its Stages are added. The keys of a Stage are its Landscape and its name.
@@ -73,6 +94,7 @@ pub fn table(
     stages: &[LandscapeStage],
     promotions: &[Arc<VectorPromotion>],
     gates: &[StageGates],
+    templates: &[Arc<VectorTemplate>],
     now: Timestamp,
 ) -> VersionTable {
     let listed = overview.chains.iter().flat_map(|chain| &chain.stages);
@@ -97,6 +119,7 @@ pub fn table(
         let text = format!("no vector is assembled: {problem}");
         Note { apps: Vec::new(), stage: String::new(), state: State::Held, text }
     }));
+    table.notes.extend(templates.iter().flat_map(|template| notes::of_new_apps(template)));
     notes::merge(&mut table.notes);
     table
 }
@@ -127,6 +150,14 @@ impl Builder<'_> {
                 self.table.stages.iter().position(|name| *name == landscape_stage.landscape).unwrap_or_default();
             for (component, cell) in self.add_stage(landscape_stage, &others) {
                 rows.entry(component).or_insert_with(|| vec![None; width])[column] = Some(cell);
+            }
+        }
+        // A Stage without versions has one cell under the app's name, which belongs into the rows of its components.
+        let is_unread = |cells: &Vec<Option<Cell>>| cells.iter().flatten().all(|cell| cell.version == cells::UNREAD);
+        if let Some(app) = app.filter(|app| rows.len() > 1 && rows.get(*app).is_some_and(is_unread)) {
+            let unread = rows.remove(app).unwrap_or_default();
+            for (cell, unread) in rows.values_mut().flat_map(|cells| cells.iter_mut().zip(&unread)) {
+                *cell = cell.take().or(unread.clone());
             }
         }
         let is_alone = rows.len() == 1;
@@ -165,6 +196,14 @@ impl Builder<'_> {
         let mut cells = cells::of(landscape_stage);
         let (state, apps) = notes::affected(landscape_stage);
         let mut texts = notes::of_conditions(landscape_stage, state);
+        let in_git = InGit::of(&*landscape_stage.stage);
+        // No gate holds a read-only Stage, and one that cannot read git has said all that matters.
+        if in_git.is_read_only || in_git.fault.is_some() {
+            self.table
+                .notes
+                .extend(texts.iter().map(|text| Note::new(self.project, landscape_stage, &apps, state, text)));
+            return cells;
+        }
         texts.extend(gates.into_iter().flat_map(notes::of_policies));
         for flow in self.flows.get(&key).copied().unwrap_or_default() {
             texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));

@@ -102,7 +102,11 @@ impl Running<'_> {
                 "metadata": {"namespace": "konfidence-system", "name": "git-shop"},
             }),
         ];
-        common.extend(expansion.common_objects(&changes, true));
+        common.extend(expansion.common_objects(
+            &changes,
+            true,
+            &konfidence_sdk::git::project::internal::SetupRecord::default(),
+        ));
         let admin = Admin { running: self, verdict: RefCell::new(Ok(())) };
         for stage in changes.gone.values() {
             ready(project.detach_from_git(stage)).unwrap();

@@ -44,6 +44,9 @@ pub struct InGit {
     /// Whether one of its clusters is not that of the controllers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_remote: bool,
+    /// Whether another updater writes its versions, so that Konfidence never commits to it (V56).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_read_only: bool,
     /// Since when all its clusters answer. `None`: one does not.
     pub observed_since: Option<Timestamp>,
 }

@@ -17,7 +17,7 @@ use crate::load::apps::App;
 use crate::observe::apps::{OWN_CLUSTER, clusters_of};
 use crate::record::{Baseline, Edit, Record, Release};
 use crate::versions::{adoptable, versions_in_name};
-use crate::{Action, GitReleases};
+use crate::{Action, GitReleases, access};
 
 /// Returns whether the Stage has to adopt what git has, although the recorded values may not have changed.
 pub(super) fn is_due(view: &View, record: &Record) -> bool {
@@ -95,6 +95,11 @@ pub(super) fn tell_stage(view: &View, app: &App, now: Timestamp) -> Option<Step<
     }
     let amended = record.pending.as_ref().filter(|pending| pending.release.is_amended && !pending.release.goes_back);
     in_git.amended = amended.and_then(|pending| pending.release.link.clone());
+    // A stage that is no longer read-only begins to follow its source now, so what differs needs an approval (V34).
+    if in_git.is_read_only && !access::is_read_only(&view.target) {
+        in_git.source_at_set_up = app.source.present().map(str::to_owned);
+    }
+    in_git.is_read_only = access::is_read_only(&view.target);
     in_git.is_remote = clusters_of(&view.target) != [OWN_CLUSTER];
     in_git.observed_since = app.lost.is_empty().then(|| in_git.observed_since.unwrap_or(to_the_second(now)));
     if in_git == app.in_git || in_git.vectors.is_empty() {

@@ -75,7 +75,7 @@ impl Form for App {
         let vector = &goal.stage_vector.vector;
         let undoes = self.in_git.is_behind_adoption(vector) || is_withdrawn(&*view.stage, vector);
         (goal.cause == Cause::Failure && undoes).then(|| {
-            let remedy = format!("commit a correction, or go on with `konfidence resume stage/{}`", view.name());
+            let remedy = format!("commit a correction, or go on with `konfidence resume {}`", view.argument());
             (
                 ReturnFailed,
                 format!("a revert to {vector} would undo a commit of another writer or a rollback; {remedy}"),

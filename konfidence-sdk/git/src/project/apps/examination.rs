@@ -17,8 +17,8 @@ use crate::{Clusters, access};
 pub struct Examination {
     /// A sentence about each stage and each app that is not seen, as an error unless all is well.
     pub findings: Vec<Result<String, String>>,
-    /// Two stages of an app that rest on the same object, under whichever names.
-    pub overlap: Option<String>,
+    /// By app, two of its stages that rest on the same object, under whichever names.
+    pub overlaps: BTreeMap<String, String>,
 }
 
 impl Expansion<'_> {
@@ -39,6 +39,10 @@ impl Expansion<'_> {
             let mut all = 0;
             for stage in self.stages.iter().filter(|stage| stage.environment.name == environment.name) {
                 all += 1;
+                if let Some(why) = stage.unmatched() {
+                    examination.findings.push(Err(format!("{stage} is held: {why}")));
+                    continue;
+                }
                 let sighting = observe(Some(clusters), &kubeconfigs, &stage.app, &stage.target, &|_| may_read_pods);
                 if sighting.is_connecting {
                     return None;
@@ -49,8 +53,8 @@ impl Expansion<'_> {
                     {
                         let remedy =
                             "check each stage's `cluster`, and the contexts that `konfidence cluster grant` was given";
-                        examination.overlap =
-                            Some(format!("{other}/{} and {stage} both rest on {name}; {remedy}", stage.app));
+                        let why = format!("{other}/{} and {stage} both rest on {name}; {remedy}", stage.app);
+                        examination.overlaps.insert(stage.app.clone(), why);
                     }
                 }
                 match show(stage, &sighting.observed, now) {

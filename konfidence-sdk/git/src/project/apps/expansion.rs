@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_types::git::GitTarget;
 
-use super::config::{AppsEntry, FieldPattern};
+use super::entry::{AppsEntry, FieldPattern};
 use super::pairing::{self, Found, Side};
+use super::tree::Source;
 use super::{Apps, Environment, Tree, Trees};
 use crate::access;
 use crate::fields::{self, Values, patterns};
 use crate::glob::{self, APP};
-use crate::observe::apps::clusters_of;
-use crate::observe::image_name;
 use crate::project::config::require_name;
 use crate::versions::{Versions, adoptable};
 
@@ -60,27 +59,34 @@ impl std::fmt::Display for AppStage<'_> {
 }
 
 /// Returns the folder in which `path` gets the name `app`, and what the wildcards below that stand for.
-pub(super) fn split_at_app(pattern: &str, path: &str, app: &str) -> (String, String) {
+fn split_at_app(pattern: &str, path: &str, app: &str) -> (String, String) {
     let above = pattern.split(APP).next().filter(|_| pattern.contains(APP)).unwrap_or_default();
     let mut parts = glob::find(pattern, path).unwrap_or_default().parts.into_iter();
-    let above = above.replace("**/", "*").replace("**", "*");
-    let folder = above.split('*').map(str::to_owned).reduce(|all, next| all + parts.next().unwrap_or_default() + &next);
-    (folder.unwrap_or_default() + app, parts.collect::<Vec<_>>().join("/"))
+    let folder = glob::filled(above, &mut parts) + app;
+    (folder, parts.collect::<Vec<_>>().join("/"))
 }
 
 impl Apps {
     /// Finds the apps in `trees`. A fault of one app leaves only that out.
     pub fn expand(&self, trees: &Trees) -> Result<Expansion<'_>, String> {
-        self.require_few(trees.values().flat_map(|tree| tree.files.keys()))?;
+        let _parsed = fields::parsed::keep();
         let empty = Tree::default();
         let trees: Vec<_> =
             self.environments.iter().map(|stage| trees.get(&stage.target.branch).unwrap_or(&empty)).collect();
+        let mut expansion = self.find_in(&trees)?;
+        expansion.remarks.extend(super::omissions::of(&expansion, &trees));
+        Ok(expansion)
+    }
+
+    /// Finds the apps, given the tree of each stage.
+    pub(super) fn find_in(&self, trees: &[&Tree]) -> Result<Expansion<'_>, String> {
+        self.require_few(trees.iter().flat_map(|tree| tree.files.keys()).collect::<BTreeSet<_>>().into_iter())?;
         let mut candidates = BTreeMap::new();
         let mut expansion = Expansion { apps: self, stages: Vec::new(), remarks: Vec::new(), faulty: BTreeSet::new() };
         for entry in &self.entries {
             let mut idle = Vec::new();
             for field in &entry.fields {
-                idle.extend(self.collect(entry, field, &trees, &mut candidates)?);
+                idle.extend(self.collect(entry, field, trees, &mut candidates)?);
             }
             if idle.len() == entry.fields.len() {
                 return Err(idle.swap_remove(0));
@@ -91,7 +97,7 @@ impl Apps {
         for (app, candidate) in candidates {
             if candidate.found.is_empty() && candidate.fault.is_none() {
                 unversioned.push(app);
-            } else if let Err(why) = expansion.add(&app, candidate, &trees) {
+            } else if let Err(why) = expansion.add(&app, candidate, trees) {
                 expansion.remarks.push(format!("{app} is left out: {why}"));
                 expansion.faulty.insert(app);
             }
@@ -102,9 +108,9 @@ impl Apps {
                 unversioned.join(", ")
             ));
         }
+        super::tree::require_at_most(expansion.stages.len())?;
         expansion.require_own_fields()?;
         expansion.mark_shared();
-        expansion.remarks.extend(super::omissions::of(&expansion, &trees));
         Ok(expansion)
     }
 
@@ -120,16 +126,19 @@ impl Apps {
         let mut has_matched = false;
         for (index, (stage, tree)) in self.environments.iter().zip(trees).enumerate() {
             let pattern = entry.files_of(field, &stage.name);
+            if !pattern.contains(APP) {
+                example = example.or(tree.files.keys().find(|path| glob::find(&pattern, path).is_some()));
+            }
             let app_of = |pattern: &str, path: &str| {
-                let app = glob::find(pattern, path)?.app.or(entry.name.as_deref())?;
-                (!entry.excludes(app)).then(|| app.to_owned())
+                let app = field.app_name(&stage.name, &glob::find(pattern, path)?).or(entry.name.clone())?;
+                (!entry.excludes(&app)).then_some(app)
             };
             for (path, why) in &tree.unreadable {
                 // A link may also stand for a folder on the way to the files.
                 let ends = pattern.match_indices('/').map(|(end, _)| end).chain([pattern.len()]);
                 let mut starts = ends.map(|end| &pattern[..end]).filter(|start| !start.ends_with("**"));
                 let Some(start) = starts.rfind(|start| glob::find(start, path).is_some()) else { continue };
-                if start == path && entry.name.is_none() {
+                if (start == path || !pattern.contains(APP)) && entry.name.is_none() {
                     return Err(why.clone());
                 }
                 if let Some(app) = app_of(start, path) {
@@ -137,13 +146,18 @@ impl Apps {
                     has_matched = true;
                 }
             }
-            for (path, text) in &tree.files {
-                let Some(app) = app_of(&pattern, path) else { continue };
+            for Source { app, key, path, text } in self.sources(entry, field, &stage.name, tree)? {
+                if entry.excludes(&app) {
+                    continue;
+                }
                 example.get_or_insert(path);
                 let candidate = candidates.entry(app.clone()).or_default();
-                let found = patterns::expand(&field.in_file(path, &app, &stage.name), text);
+                let found = patterns::expand(&field.in_file(path, &key, &stage.name), text);
                 has_matched |= found.as_ref().is_ok_and(|found| !found.is_empty()) || found.is_err();
-                let (folder, subfolder) = split_at_app(&pattern, path, &app);
+                if found.as_ref().is_ok_and(Vec::is_empty) {
+                    continue;
+                }
+                let (folder, subfolder) = split_at_app(&pattern, path, if pattern.contains(APP) { &key } else { &app });
                 for own in found.map_err(|why| candidate.fault = Some(why.into())).unwrap_or_default() {
                     candidate.claim(&app, entry, (index, &field.file), &folder)?;
                     if !candidate
@@ -151,7 +165,13 @@ impl Apps {
                         .iter()
                         .any(|known| known.stage == index && fields::is_same_place(&known.field, &own))
                     {
-                        candidate.found.push(Found::new((index, &stage.name), &field.file, subfolder.clone(), own));
+                        candidate.found.push(Found::new(
+                            (index, &stage.name),
+                            &key,
+                            &field.file,
+                            subfolder.clone(),
+                            own,
+                        ));
                     }
                 }
             }
@@ -184,7 +204,7 @@ impl<'a> Candidate<'a> {
         match self.folders.entry(key).or_insert_with(|| folder.into()) {
             known if known == folder => Ok(()),
             known => Err(format!(
-                "{known} and {folder} both give the name {app}; add that to `except`, and give each an entry with a `name`"
+                "{known} and {folder} both give the name {app}; write {{group}} for the `*` that tells them apart, or add the name to `except` and give each an entry with a `name`"
             )),
         }
     }
@@ -199,11 +219,7 @@ impl Expansion<'_> {
         let apps = self.apps;
         let present: BTreeSet<_> = candidate.found.iter().map(|found| found.stage).collect();
         let source_of = |stage| apps.source_of(stage, &present, entry.skip_missing_stages);
-        let side = |stage: usize| Side {
-            name: &apps.environments[stage].name,
-            files: &trees[stage].files,
-            is_first: source_of(stage).is_none(),
-        };
+        let side = |stage: usize| Side { name: &apps.environments[stage].name, files: &trees[stage].files };
         let (paired, mut unpaired) =
             pairing::pair(app, candidate.found, &present.iter().map(|stage| (*stage, side(*stage))).collect());
         if paired.is_empty() {
@@ -216,15 +232,19 @@ impl Expansion<'_> {
             let mut target = environment.target.clone();
             target.fields.extend(paired.iter().filter(|found| found.stage == index).map(|found| found.field.clone()));
             target.observe = entry.observed(app, &environment.name);
-            target.flow.get_or_insert_default().source = source_of(index).cloned();
+            let (values, has_updater) = fields::read_marked(&target.fields, &trees[index].files, true)?;
+            // Two writers would undo each other's commits, so such a stage follows no other (V56).
+            let is_read_only = has_updater && source_of(index).is_some();
+            let source = if is_read_only { None } else { source_of(index).cloned() };
+            target.flow.get_or_insert_default().source.clone_from(&source);
             let settings = target.app.get_or_insert_default();
-            settings.source = source_of(index).cloned();
+            settings.source = source;
+            settings.read_only = is_read_only;
             settings.changes = entry.changes.as_ref().map(|url| url.replace(crate::glob::APP, app));
             if target.fields.len() > MAX_FIELDS {
                 return Err(format!("it has more than {MAX_FIELDS} fields in {}; split it", environment.name));
             }
-            access::validate(&target)?;
-            let (values, _) = fields::read_target(&target, &trees[index].files)?;
+            access::validate_texts(&target)?;
             adoptable(&target.fields, &values)?;
             if let Some(earlier) = apps.source_of(index, &present, true).filter(|_| source_of(index).is_none()) {
                 remarks.push(format!(
@@ -264,46 +284,6 @@ impl Expansion<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Returns the positions of the Stages that observe each object, by its cluster and its name.
-    pub(super) fn observers(&self) -> BTreeMap<(String, String), Vec<usize>> {
-        let mut observers = BTreeMap::<_, Vec<_>>::new();
-        for (index, stage) in self.stages.iter().enumerate() {
-            for cluster in clusters_of(&stage.target) {
-                for object in &stage.target.observe {
-                    observers.entry((cluster.into(), object.clone())).or_default().push(index);
-                }
-            }
-        }
-        observers
-    }
-
-    /// Notes which objects apps share. Their workloads are told apart by their images, so two apps with one image are left out.
-    fn mark_shared(&mut self) {
-        for ((_, object), observers) in self.observers() {
-            let first = &self.stages[observers[0]].app;
-            if observers.iter().all(|index| self.stages[*index].app == *first) {
-                continue;
-            }
-            let mut owners = BTreeMap::<String, BTreeSet<String>>::new();
-            for index in observers {
-                let AppStage { app, target, .. } = &mut self.stages[index];
-                let shared = &mut target.app.get_or_insert_default().shared;
-                shared.extend((!shared.contains(&object)).then(|| object.clone()));
-                for image in target.fields.iter().filter_map(|field| field.image.as_ref()) {
-                    owners.entry(image_name(image).into()).or_default().insert(app.clone());
-                }
-            }
-            for (image, apps) in owners.into_iter().filter(|(_, apps)| apps.len() > 1) {
-                let why = format!(
-                    "another app in {object} has the image {image} too; observe its own Deployment, with `names`"
-                );
-                let new = apps.into_iter().filter(|app| self.faulty.insert(app.clone()));
-                self.remarks.extend(new.map(|app| format!("{app} is left out: {why}")));
-            }
-        }
-        self.stages.retain(|stage| !self.faulty.contains(&stage.app));
     }
 
     /// Returns a row for each component, with its version in each stage.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use konfidence_sdk_base::list;
 
 use super::{Expansion, Tree};
+use crate::access::is_read_only;
 use crate::glob;
 
 pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
@@ -21,6 +22,15 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
             ));
         }
     }
+    let read_only: Vec<_> =
+        stages.iter().filter(|stage| is_read_only(&stage.target)).map(ToString::to_string).collect();
+    if !read_only.is_empty() {
+        remarks.push(format!(
+            "these are read-only, without gates or rollback, because a comment such as `$imagepolicy` marks their versions for \
+             another updater: {}; remove an app's comments to have Konfidence promote it",
+            list(&read_only, ", ")
+        ));
+    }
     for entry in &apps.entries {
         let is_known = |name: &&String| {
             names.contains(name) || places.contains(*name) || name.split('/').any(|app| faulty.contains(app))
@@ -32,9 +42,16 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
                 .filter(|name| !is_known(name))
                 .map(|name| format!("`names` has {name}, which is no app; write APP or STAGE/APP")),
         );
-        let paths = || trees.iter().flat_map(|tree| tree.files.keys().chain(tree.unreadable.keys()));
-        let is_used =
-            |name: &&String| paths().flat_map(|path| apps.stages_of(path)).any(|(_, app, _)| glob::fits(name, app));
+        if entry.except.is_empty() {
+            continue;
+        }
+        let mut matched = BTreeSet::new();
+        for (stage, tree) in apps.environments.iter().zip(trees) {
+            let sources = entry.fields.iter().flat_map(|field| apps.sources(entry, field, &stage.name, tree));
+            matched.extend(sources.flatten().map(|source| source.app));
+            matched.extend(tree.unreadable.keys().flat_map(|path| apps.stages_of(path)).map(|(_, app, _)| app));
+        }
+        let is_used = |name: &&String| matched.iter().any(|app| glob::fits(name, app));
         remarks.extend(
             entry
                 .except

@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_types::git::GitField;
 
-use super::config::STAGE;
+use super::entry::STAGE;
 use crate::Files;
 use crate::fields::discover::plain_name;
-use crate::fields::path::{self, Segment};
+use crate::fields::path;
 use crate::fields::{self, form};
+use crate::glob::{self, APP};
 use crate::project::proposal::overrides;
 
 /// The keys that say nothing about which component a value belongs to.
-const GENERAL: &str = "image images tag newTag imageTag image_tag digest version value values valuesObject helm source spec chart from name";
+pub(super) const GENERAL: &str = "image images tag newTag imageTag image_tag digest version value values valuesObject helm source spec chart from name";
 
 /// A field that a pattern has matched.
 #[derive(Clone)]
@@ -31,27 +32,34 @@ pub(super) struct Found {
 pub(super) struct Side<'a> {
     pub(super) name: &'a str,
     pub(super) files: &'a Files,
-    pub(super) is_first: bool,
 }
 
 impl Found {
     /// `pattern` is that of its file.
-    pub(super) fn new((stage, stage_name): (usize, &str), pattern: &str, subfolder: String, field: GitField) -> Self {
+    pub(super) fn new(
+        (stage, stage_name): (usize, &str),
+        app: &str,
+        pattern: &str,
+        subfolder: String,
+        field: GitField,
+    ) -> Self {
         let path = field.path.as_ref().unwrap_or(&field.component);
         let (above, key) = path.rsplit_once('.').unwrap_or(("", path));
         let path = if ["tag", "newTag", "digest"].contains(&key) { above } else { path };
         let item = if fields::is_git_ref(&field) { form::text(&field) } else { "" };
         let place = [&subfolder, field.document.as_deref().unwrap_or_default(), path, item].join(" ");
-        Self { stage, place: format!("{pattern} {}", replace_word(&place, stage_name, STAGE)), subfolder, field }
+        // The `dev` in an app called `ua-dev-tools` is no stage. Fields that name their image pair up by that.
+        let place = if field.image.is_none() && app != stage_name && glob::has_word(app, stage_name) {
+            replace_word(&replace_word(&place, app, APP), stage_name, STAGE).replace(APP, app)
+        } else {
+            replace_word(&place, stage_name, STAGE)
+        };
+        Self { stage, place: format!("{pattern} {place}"), subfolder, field }
     }
 
     /// Returns the nearest key that could name a component.
     fn owner(&self) -> String {
-        let segments = self.field.path.as_deref().and_then(path::parse).unwrap_or_default().into_iter();
-        let mut keys = segments.filter_map(|segment| match segment {
-            Segment::Key(key) | Segment::Element(_, key) => Some(key),
-            Segment::Index(_) => None,
-        });
+        let mut keys = path::keys(self.field.path.as_deref().unwrap_or_default()).into_iter();
         plain_name(
             &keys.rfind(|key| GENERAL.split(' ').all(|general| general != key)).unwrap_or(self.subfolder.clone()),
         )
@@ -160,7 +168,7 @@ fn check(group: &[Found], name: &str, sides: &BTreeMap<usize, Side<'_>>) -> Resu
         for field in &mut own {
             field.component = name.into();
         }
-        let (values, _) = fields::read_marked(&own, side.files, side.is_first)?;
+        let (values, _) = fields::read_marked(&own, side.files, true)?;
         let (_, version) = fields::versions(&own, &values)?
             .pop_first()
             .ok_or_else(|| format!("{} has no version of its own for it", side.name))?;

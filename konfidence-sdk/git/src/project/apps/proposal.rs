@@ -1,28 +1,69 @@
-//! The `konfidence.yaml` that `konfidence init PATTERN` proposes for a checkout, and its form for a trial.
+//! The `konfidence.yaml` that `konfidence init PATTERN` proposes for a checkout.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::config::{FieldPattern, STAGE, fill};
-use super::expansion::split_at_app;
-use super::pairing::replace_word;
-use super::{Apps, Tree};
-use crate::Remote;
-use crate::fields::discover::{discover, plain_name, why_skipped};
-use crate::fields::patterns::generalize;
-use crate::glob::{self, APP};
+use super::entry::AppsEntry;
+use super::survey::builds::Verdict;
+use super::survey::companions;
+use super::survey::entries::Draft;
+use super::{Apps, History, Tree, omissions};
 use crate::project::Appliers;
 use crate::project::proposal::{REQUIRE_RUNNING_POD, git_line, scalar};
-use crate::project::stages::rules_of;
+use crate::{Remote, fields};
 
-const GUESS: &str = "argocd/{app}-{stage}";
+/// What `konfidence init` has read of a checkout.
+pub struct Survey {
+    /// The name that the project gets.
+    pub project: String,
+    /// The repository and its branch.
+    pub remote: Remote,
+    /// All files that may have versions.
+    pub tree: Tree,
+    /// The recent changes of versions.
+    pub history: History,
+}
 
-/// What one folder has: the forms of its fields, and by stage the objects that apply them.
-#[derive(Default)]
-struct Folder<'a> {
-    forms: BTreeSet<(Option<String>, Option<String>)>,
-    objects: BTreeMap<&'a str, BTreeSet<String>>,
+/// A stage of a proposed file.
+pub struct ProposedStage {
+    /// Its name.
+    pub name: String,
+    /// Its source. `None`: the stage before it.
+    pub from: Option<String>,
+    /// Its clusters.
+    pub clusters: Vec<String>,
+}
+
+/// A proposed file, and what it stands for.
+pub struct Proposal {
+    /// The text of the file.
+    pub text: String,
+    /// A row for each component, with its version in each stage. If there is none, the file is of no use.
+    pub table: Vec<Vec<String>>,
+    /// What the file covers, and what it does not.
+    pub notes: Vec<String>,
+    /// What may be wrong with it.
+    pub warnings: Vec<String>,
+    pub(super) promotable: usize,
+    pub(super) promotions: usize,
+    /// Each app, with its files in one stage.
+    files: Vec<(String, Vec<String>)>,
+}
+
+impl ProposedStage {
+    /// Creates a stage that follows the one before it.
+    pub fn new(name: &str) -> Self {
+        Self { name: name.into(), from: None, clusters: Vec::new() }
+    }
+
+    fn line(&self) -> String {
+        let mut keys = Vec::from_iter(self.from.as_ref().map(|source| format!("from: {}", scalar(source))));
+        if !self.clusters.is_empty() {
+            keys.push(format!("cluster: {}", list(&self.clusters)));
+        }
+        format!("  {}: {{{}}}", scalar(&self.name), keys.join(", "))
+    }
 }
 
 fn list<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
@@ -32,202 +73,81 @@ fn list<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
     }
 }
 
-fn fields_lines(fields: &[FieldPattern]) -> Vec<String> {
-    let maps = fields.iter().map(|field| {
+/// Returns the lines with an entry's `fields`, `name` and `except`.
+pub(super) fn entry_lines(entry: &AppsEntry) -> Vec<String> {
+    let maps = entry.fields.iter().map(|field| {
         let field = json!(field);
-        let keys =
-            ["file", "document", "path", "value", "image", "revert"].into_iter().filter(|key| !field[key].is_null());
-        format!("{{{}}}", keys.map(|key| format!("{key}: {}", field[key])).collect::<Vec<_>>().join(", "))
+        let keys = ["file", "fileIn", "document", "path", "value", "image", "revert"];
+        let present = keys.into_iter().filter(|key| !field[key].is_null());
+        format!("{{{}}}", present.map(|key| format!("{key}: {}", field[key])).collect::<Vec<_>>().join(", "))
     });
-    match &maps.collect::<Vec<_>>()[..] {
+    let mut lines = match &maps.collect::<Vec<_>>()[..] {
         [one] => vec![format!("- fields: [{one}]")],
         several => ["- fields:".into()].into_iter().chain(several.iter().map(|map| format!("  - {map}"))).collect(),
-    }
-}
-
-/// Returns the lines of one entry. The commonest objects become its pattern, and the others its `names`.
-fn entry_lines(file: &str, apps: &[(String, &Folder<'_>)]) -> Vec<String> {
-    let forms: BTreeSet<_> = apps.iter().flat_map(|(_, folder)| folder.forms.clone()).collect();
-    let fields = forms.into_iter().map(|(path, value)| FieldPattern {
-        file: file.into(),
-        path,
-        value,
-        ..FieldPattern::default()
-    });
-    let mut lines = fields_lines(&fields.collect::<Vec<_>>());
-    let general = |app: &str, stage: &str, objects: &BTreeSet<String>| -> Vec<String> {
-        objects.iter().map(|object| replace_word(&replace_word(object, app, APP), stage, STAGE)).collect()
     };
-    let mut counts = BTreeMap::<_, usize>::new();
-    for (app, folder) in apps {
-        for (stage, objects) in folder.objects.iter().filter(|(_, objects)| !objects.is_empty()) {
-            *counts.entry(general(app, stage, objects)).or_default() += 1;
-        }
+    lines.extend(entry.name.iter().map(|name| format!("  name: {}", scalar(name))));
+    if !entry.except.is_empty() {
+        lines.push(format!("  except: {}", list(&entry.except)));
     }
-    let is_usual = |(objects, count): &(Vec<String>, usize)| {
-        apps.len() == 1 || *count >= apps.len() || objects.iter().all(|it| it.contains(APP))
-    };
-    let usual = counts
-        .into_iter()
-        .filter(is_usual)
-        .max_by_key(|(_, count)| *count)
-        .map_or(vec![GUESS.into()], |(objects, _)| objects);
-    lines.push(format!("  {}: {}", if usual[0].matches('/').count() < 2 { "argocd" } else { "flux" }, list(&usual)));
-    let mut names = Vec::new();
-    for (app, folder) in apps {
-        let differs = |stage, objects: &BTreeSet<_>| {
-            !objects.is_empty() && *objects != usual.iter().map(|it| fill(it, app, stage)).collect()
-        };
-        let others: Vec<_> = folder.objects.iter().filter(|(stage, objects)| differs(stage, objects)).collect();
-        let patterns: BTreeSet<_> = others.iter().map(|(stage, objects)| general(app, stage, objects)).collect();
-        match patterns.first().filter(|_| patterns.len() == 1 && others.len() == folder.objects.len()) {
-            Some(pattern) => names.push(format!("    {}: {}", scalar(app), list(pattern))),
-            None => {
-                names.extend(others.iter().map(|(stage, objects)| format!("    {stage}/{app}: {}", list(*objects))));
-            }
-        }
-    }
-    lines.extend((!names.is_empty()).then(|| "  names:".into()).into_iter().chain(names));
     lines
 }
 
-/// Returns the folders with versions, by the name that they give and their path.
-fn survey<'a>(
-    pattern: &str,
-    stages: &'a [(String, Vec<String>)],
-    tree: &Tree,
-) -> Result<BTreeMap<String, BTreeMap<String, Folder<'a>>>, String> {
-    let appliers = Appliers::of(&tree.files);
-    let mut all = BTreeMap::<String, BTreeMap<String, Folder<'_>>>::new();
-    let mut lack = None;
-    for (stage, _) in stages {
-        let own = pattern.replace(STAGE, stage);
-        let mut matching =
-            tree.files.iter().filter_map(|(file, text)| Some((glob::find(&own, file)?.app?, file, text))).peekable();
-        if matching.peek().is_none() {
-            let link = tree
-                .unreadable
-                .iter()
-                .find(|(path, _)| own.starts_with(&format!("{path}/")) || glob::find(&own, path).is_some());
-            let remedy = "write the pattern from the repository's root, and name the stages with --stages";
-            return Err(link.map_or(format!("{own} matches no file that git tracks; {remedy}"), |(_, why)| why.clone()));
-        }
-        for (app, file, text) in matching.filter(|(_, file, _)| !file.ends_with("Chart.lock")) {
-            let fields = discover(stage, file, text);
-            if fields.is_empty() {
-                lack = lack.or_else(|| why_skipped(file, text));
-                continue;
-            }
-            let (path, _) = split_at_app(&own, file, app);
-            let folder = all.entry(app.into()).or_default().entry(replace_word(&path, stage, STAGE)).or_default();
-            folder.forms.extend(fields.iter().map(generalize));
-            folder.objects.entry(stage).or_default().extend(appliers.applying(app, [file].into_iter()));
-        }
-    }
-    if all.is_empty() {
-        return Err(lack.unwrap_or(format!("no version was found in {pattern}; name the files in which each stage has its own tags, or write `apps` by hand")));
-    }
-    Ok(all)
-}
-
-/// Returns the text of the file, and remarks about what it guesses. `stages` has the clusters of each, and `tree` the whole checkout.
-pub fn propose(
-    project: &str,
-    remote: &Remote,
-    pattern: &str,
-    stages: &[(String, Vec<String>)],
-    tree: &Tree,
-) -> Result<(String, Vec<String>), String> {
-    let (_, below) = pattern
-        .split_once(APP)
-        .filter(|_| pattern.contains(STAGE) && pattern.matches('*').count() <= glob::MAX_WILDCARDS)
-        .ok_or(
-            "the pattern needs {app} and {stage}, and at most eight stars, as in 'apps/{app}/values-{stage}.yaml'; for a single app, write an entry with a `name` by hand",
-        )?;
-    let all = survey(pattern, stages, tree)?;
-    // A name that two folders give, or that Kubernetes refuses, gets an entry of its own.
-    let (plain, special): (Vec<_>, Vec<_>) =
-        all.iter().partition(|(app, folders)| folders.len() == 1 && plain_name(app) == **app);
-    let mut entries = Vec::new();
-    if !plain.is_empty() {
-        let apps = plain.iter().flat_map(|(app, folders)| folders.values().map(|folder| ((*app).clone(), folder)));
-        entries = entry_lines(pattern, &apps.collect::<Vec<_>>());
-        entries
-            .extend((!special.is_empty()).then(|| format!("  except: {}", list(special.iter().map(|(app, _)| *app)))));
-    }
-    let mut remarks = Vec::new();
-    let mut taken: BTreeSet<_> = all.keys().cloned().chain([String::new()]).collect();
-    for (app, (path, folder)) in
-        special.iter().flat_map(|(app, folders)| folders.iter().map(move |folder| (app, folder)))
-    {
-        let parts: Vec<_> = path.split('/').filter(|part| *part != STAGE).collect();
-        let mut names = (0..parts.len()).rev().map(|start| plain_name(&parts[start..].join("-")));
-        let Some(name) = names.find(|name| taken.insert(name.clone())) else {
-            remarks
-                .push(format!("{path} is left out, because it gives no name of its own; write an entry with a `name`"));
-            continue;
-        };
-        remarks
-            .push(format!("{path} is called {name}, because an app needs a name of its own that Kubernetes accepts"));
-        entries.extend(entry_lines(&format!("{path}{}", below.replace(APP, app)), &[(name.clone(), folder)]));
-        entries.push(format!("  name: {}", scalar(&name)));
-    }
-    let folders = || all.values().flat_map(BTreeMap::values);
-    let is_guessed = |folder: &Folder<'_>| folder.objects.values().any(BTreeSet::is_empty);
-    let guessed: Vec<_> =
-        all.iter().filter(|(_, folders)| folders.values().any(is_guessed)).map(|(app, _)| app).collect();
-    let names = konfidence_sdk_base::list(&guessed, ", ");
-    remarks.extend(
-        (!guessed.is_empty()).then(|| format!("nothing was found that applies {names}; check `argocd` or `flux`")),
-    );
-    let has_namesakes = stages.iter().all(|(_, clusters)| clusters.is_empty())
-        && folders().any(|folder| {
-            let objects: Vec<_> = folder.objects.values().flatten().collect();
-            objects.iter().collect::<BTreeSet<_>>().len() < objects.len()
-        });
-    remarks.extend(has_namesakes.then(|| {
-        "the stages have objects with equal names, so each got a `cluster`; remove it where Konfidence runs".into()
-    }));
-    let mut lines =
-        vec![format!("project: {}", scalar(project)), git_line(remote), REQUIRE_RUNNING_POD.into(), "stages:".into()];
-    lines.extend(stages.iter().map(|(name, clusters)| match clusters.len() {
-        0 if !has_namesakes => format!("  {}: {{}}", scalar(name)),
-        _ => format!("  {}: {{cluster: {}}}", scalar(name), list(clusters.iter().chain(has_namesakes.then_some(name)))),
-    }));
-    lines.push("apps:".into());
-    Ok(([lines, entries].concat().join("\n") + "\n", remarks))
-}
-
-impl Apps {
-    /// Returns the file for a private clone at `url`, with simulated Applications, and an approval in place of each merge.
-    pub fn for_trial(&self, url: &str) -> String {
-        let mut lines = vec![
-            format!("project: {}", scalar(&self.project.name)),
-            format!("git: {{url: {}}}", scalar(url)),
-            "stages:".into(),
-        ];
-        for stage in &self.environments {
-            let rules = rules_of(&stage.target);
-            let approval = rules.require_approval || (stage.target.pull_request && !stage.target.auto_merge);
-            let from = rules.source.as_ref().map(|source| format!(", from: {}", scalar(source))).unwrap_or_default();
-            lines.push(format!(
-                "  {}: {{branch: {}, approval: {approval}{from}}}",
-                scalar(&stage.name),
-                scalar(&stage.target.branch)
-            ));
-        }
+impl Survey {
+    fn text(&self, stages: &[ProposedStage], entries: &[AppsEntry]) -> String {
+        let mut lines = vec![format!("project: {}", scalar(&self.project)), git_line(&self.remote)];
+        lines.extend([REQUIRE_RUNNING_POD.into(), "stages:".into()]);
+        lines.extend(stages.iter().map(ProposedStage::line));
         lines.push("apps:".into());
-        for entry in &self.entries {
-            lines.extend(fields_lines(&entry.fields));
-            lines.push("  argocd: \"simulated/{app}.{stage}\"".into());
-            lines.extend(entry.changes.iter().map(|url| format!("  changes: {}", scalar(url))));
-            lines.extend(entry.name.iter().map(|name| format!("  name: {}", scalar(name))));
-            lines.push(format!(
-                "  except: {}\n  skipMissingStages: {}",
-                list(&entry.except),
-                entry.skip_missing_stages
-            ));
-        }
+        lines.extend(entries.iter().flat_map(entry_lines));
         lines.join("\n") + "\n"
+    }
+
+    /// Proposes the file for the versions in the files of `pattern`, or returns why there are none.
+    pub fn propose(&self, pattern: &str, stages: &[ProposedStage]) -> Result<Proposal, String> {
+        let _parsed = fields::parsed::keep();
+        let Draft { mut entries, mut notes, warnings: guesses } = self.draft(pattern, stages)?;
+        let apps = Apps::parse(&self.text(stages, &entries)).ok_or("no app was found")??;
+        let trees = vec![&self.tree; stages.len()];
+        let mut expansion = apps.find_in(&trees)?;
+        let Verdict { left_out, promotions, mut warnings } = Verdict::of(&expansion, &self.history);
+        expansion.stages.retain(|stage| !left_out.contains(&stage.app));
+        for app in left_out {
+            match entries.iter().position(|entry| entry.name.as_ref() == Some(&app)) {
+                Some(own) => _ = entries.remove(own),
+                None => entries[0].except.push(app),
+            }
+        }
+        // An entry that matches nothing would be refused.
+        let is_named = |app: &String| entries.iter().any(|entry| entry.name.as_ref() == Some(app));
+        if expansion.stages.iter().all(|stage| is_named(&stage.app)) {
+            entries.retain(|entry| entry.name.is_some());
+        }
+        let by_app = expansion.stages.chunk_by(|one, other| one.app == other.app);
+        let promotable = by_app.filter(|stages| stages.len() > 1).count();
+        if promotable > 0 {
+            warnings.extend(guesses);
+            warnings.extend(companions::warnings(&expansion.stages, &self.tree.files, &self.history));
+        }
+        notes.splice(..0, expansion.remarks.iter().cloned().chain(omissions::of(&expansion, &trees)));
+        let files = expansion.stages.iter().map(|stage| (stage.app.clone(), fields::files(&stage.target.fields)));
+        let text = self.text(stages, &entries);
+        let table = if promotable > 0 || stages.len() == 1 { expansion.table() } else { Vec::new() };
+        Ok(Proposal { text, table, notes, warnings, promotable, promotions, files: files.collect() })
+    }
+
+    /// Returns a hint if objects with equal names apply two stages of an app, which suggests separate clusters.
+    pub fn hint_on_clusters(&self, proposal: &Proposal) -> Option<String> {
+        let appliers = Appliers::of(&self.tree.files);
+        let mut seen = BTreeMap::new();
+        for (app, files) in &proposal.files {
+            for object in appliers.applying(app, files.iter()) {
+                if seen.insert((app, object.clone()), files).is_some_and(|earlier| earlier != files) {
+                    return Some(format!(
+                        "several stages have an object called {object}; give each stage that runs in another cluster than Konfidence a `cluster`, or use --cluster STAGE=NAME"
+                    ));
+                }
+            }
+        }
+        None
     }
 }

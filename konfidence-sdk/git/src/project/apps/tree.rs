@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Apps;
-use super::config::AppsEntry;
+use super::entry::{AppsEntry, FieldPattern};
 use crate::{Credentials, Files, Git, GitError, Remote, glob};
 
 /// Maximum number of Stages in one project.
@@ -32,18 +32,74 @@ impl Tree {
     }
 }
 
+/// A file in which a field's pattern looks for the versions of one app.
+pub(super) struct Source<'a> {
+    pub(super) app: String,
+    /// The text that `{app}` stands for.
+    pub(super) key: String,
+    pub(super) path: &'a String,
+    pub(super) text: &'a str,
+}
+
+/// Refuses more Stages than a project may have.
+pub(super) fn require_at_most(stages: usize) -> Result<(), String> {
+    if stages <= MAX_STAGES {
+        return Ok(());
+    }
+    Err(format!(
+        "the patterns give {stages} Stages, and a project may have 2,000; narrow them, or make several projects"
+    ))
+}
+
 impl Apps {
+    /// Returns the files of one field in one stage, also for the apps of `except`.
+    ///
+    /// A broken file whose keys name the apps is an error, because they would all count as gone otherwise.
+    pub(super) fn sources<'a>(
+        &self,
+        entry: &AppsEntry,
+        field: &FieldPattern,
+        stage: &str,
+        tree: &'a Tree,
+    ) -> Result<Vec<Source<'a>>, String> {
+        if let Some(name) = field.file_in.keys().find(|name| self.environments.iter().all(|known| known.name != **name))
+        {
+            return Err(format!("`fileIn` has {name}, which is no stage; correct it"));
+        }
+        let pattern = entry.files_of(field, stage);
+        // Prod's `{app}.yaml` also matches `cart-dev.yaml`.
+        let is_of_other_stage = |path: &str| {
+            let mut others = self.environments.iter().filter(|other| !field.file_in.contains_key(&other.name));
+            field.file_in.contains_key(stage)
+                && others.any(|other| glob::find(&entry.files_of(field, &other.name), path).is_some())
+        };
+        let mut sources = Vec::new();
+        for (path, text) in &tree.files {
+            if let Some(found) = glob::find(&pattern, path)
+                && !is_of_other_stage(path)
+            {
+                let apps = entry.apps_in(field, stage, &found, (path, text))?;
+                sources.extend(apps.into_iter().map(|(app, key)| Source { app, key, path, text }));
+            }
+        }
+        Ok(sources)
+    }
+
     /// Returns whether a pattern of any stage matches `path`, also for an app of `except`.
     pub fn matches(&self, path: &str) -> bool {
         self.stages_of(path).next().is_some()
     }
 
-    /// Returns each entry, app and stage whose pattern matches `path`.
-    pub(super) fn stages_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a AppsEntry, &'a str, &'a str)> {
-        let fields = self.entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
+    /// Returns each entry, app and stage whose pattern matches `path`. The app is empty if the file's keys name it.
+    pub(super) fn stages_of<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a AppsEntry, String, &'a str)> {
+        let fields = self.entries.iter().flat_map(|entry| {
+            let by_files = entry.fields.chunk_by(|one, other| one.file == other.file && one.file_in == other.file_in);
+            by_files.map(move |fields| (entry, &fields[0]))
+        });
         fields.flat_map(move |(entry, field)| {
             self.environments.iter().filter_map(move |stage| {
-                let app = glob::find(&entry.files_of(field, &stage.name), path)?.app.or(entry.name.as_deref())?;
+                let found = glob::find(&entry.files_of(field, &stage.name), path)?;
+                let app = field.app_name(&stage.name, &found).or(entry.name.clone()).unwrap_or_default();
                 Some((entry, app, &*stage.name))
             })
         })
@@ -57,13 +113,7 @@ impl Apps {
                 self.stages_of(path).filter(|(entry, app, _)| !entry.excludes(app)).map(|(_, app, stage)| (app, stage)),
             );
         }
-        if stages.len() <= MAX_STAGES {
-            return Ok(());
-        }
-        Err(format!(
-            "the patterns give {} Stages, and a project may have 2,000; narrow them, or make several projects",
-            stages.len()
-        ))
+        require_at_most(stages.len())
     }
 
     /// Reads the head of each branch.
@@ -83,9 +133,10 @@ impl Apps {
 
     async fn read_branch(&self, git: &dyn Git, remote: &Remote) -> Result<Tree, GitError> {
         let head = git.head(remote, Duration::ZERO).await?;
-        let patterns =
-            self.entries.iter().flat_map(|entry| &entry.fields).map(|field| field.file.trim_start_matches("./"));
-        let tops = patterns.map(|pattern| {
+        let fields = self.entries.iter().flat_map(|entry| &entry.fields);
+        let files = fields.flat_map(|field| field.file_in.values().chain([&field.file]));
+        let patterns: Vec<_> = files.map(|file| file.trim_start_matches("./")).collect();
+        let tops = patterns.into_iter().map(|pattern| {
             pattern.split('/').next().filter(|top| !top.contains(['*', '{']) && *top != "..").unwrap_or_default()
         });
         let mut listed = BTreeMap::new();

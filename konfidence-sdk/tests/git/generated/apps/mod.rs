@@ -88,7 +88,7 @@ impl Fleet {
         );
         let own = expansion.stages.iter().flat_map(|stage| expansion.objects_of(stage));
         expansion
-            .common_objects(&Changes::default(), true)
+            .common_objects(&Changes::default(), true, &konfidence_sdk::git::project::internal::SetupRecord::default())
             .into_iter()
             .chain(own)
             .for_each(|object| fleet.insert(object));

@@ -1,0 +1,216 @@
+//! The domain that gives a repository's new apps their Stages, in the projects whose admin has asked for that (V59, V60).
+//!
+//! It follows the copy of `konfidence.yaml` that the set-up has stored on the project's namespace, and never the one in git.
+//! It only creates objects. `survey` reads git and the clusters, `project::apps::joining` has the rules, and `decide` the steps.
+
+mod decide;
+mod survey;
+
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_core::clock::SystemClock;
+use konfidence_sdk_core::event::{Event, NoEvents};
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
+use konfidence_sdk_core::internal::stages::recorded_namespace;
+use konfidence_sdk_core::kernel::ApiVerb::{Create, Get, List};
+use konfidence_sdk_core::kernel::{
+    Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Reconciler,
+    Report, domain_store, keys,
+};
+use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::GIT_ACCESS;
+use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
+use kube::ResourceExt;
+
+use self::survey::{Inputs, Survey};
+use crate::GitReleases;
+use crate::access::identity;
+use crate::project::TEMPLATE;
+use crate::project::apps::GIT_SETUP;
+
+/// The condition of a project's VectorTemplate whose message has a line for each new app that waits.
+pub const APPS_JOINED: &str = "AppsJoined";
+
+domain_store! {
+    /// The kinds that [`NewApps`] reads and creates.
+    pub trait NewAppsStore: Namespace, Secret, Landscape, VectorTemplate, DeploymentTarget, Stage, VectorPromotionConfig
+}
+
+type Read<'a> = Reader<'a, dyn NewAppsStore>;
+
+/// The domain that adds a repository's new apps to each project that was set up with `auto_join`. It commits nothing.
+#[derive(Clone)]
+pub struct NewApps {
+    releases: GitReleases,
+    background: Background<Key<Namespace>>,
+}
+
+impl NewApps {
+    /// Creates the domain, which uses the git, the clusters and the interval of `releases`.
+    pub fn new(releases: GitReleases) -> Self {
+        Self { releases, background: Background::default() }
+    }
+
+    /// Returns the reconciler of this domain over `store`, with the system clock and without events.
+    pub fn over(self, store: impl NewAppsStore + 'static) -> Reconciler<Self> {
+        Reconciler::new(self, Arc::new(store), Arc::new(SystemClock), Arc::new(NoEvents))
+    }
+
+    async fn inputs(&self, read: &Read<'_>, namespace: &Namespace) -> Result<Inputs, StoreError> {
+        let project = namespace.name_any();
+        let allowed = namespace.value(&GIT_ACCESS).unwrap_or_default();
+        let secret = match allowed.iter().find_map(|access| access.secret.as_ref()) {
+            Some(name) => {
+                read.live().get(&Key::<Secret>::new(&self.releases.settings.namespace, name)).await?.found().cloned()
+            }
+            None => None,
+        };
+        let landscapes = read.list(&Query::<Landscape>::within(&project)).await?.items;
+        let landscapes = landscapes
+            .iter()
+            .filter_map(|landscape| Some((recorded_namespace(landscape)?.into(), landscape.name_any())));
+        let record = namespace.value(&GIT_SETUP).unwrap_or_default();
+        let mut inputs =
+            Inputs { project, record, allowed, secret, landscapes: landscapes.collect(), targets: Vec::new() };
+        let repository = inputs.allowed.first().map(|access| identity(&access.url));
+        for stored in read.list(&Query::<DeploymentTarget>::all()).await?.items {
+            let is_own = stored.namespace().is_some_and(|namespace| inputs.landscapes.contains_key(&namespace));
+            if is_own || stored.spec.git.as_ref().map(|target| identity(&target.url)) == repository {
+                let mut target = DeploymentTarget::new(&stored.name_any(), stored.spec.clone());
+                target.metadata.namespace = stored.namespace();
+                inputs.targets.push(target);
+            }
+        }
+        Ok(inputs)
+    }
+}
+
+/// What one decision sees of a project.
+pub struct View {
+    inputs: Arc<Inputs>,
+    template: Option<Arc<VectorTemplate>>,
+    /// The last survey, if that had the same inputs.
+    job: Option<JobAttempt<Arc<Survey>, String>>,
+    has_tried: bool,
+    refusal: Option<String>,
+    interval: SignedDuration,
+}
+
+/// What a process remembers of one project.
+#[derive(Default)]
+pub struct Memory {
+    inputs: Option<Arc<Inputs>>,
+    job: Option<RetriedJob<Arc<Survey>, String>>,
+    /// Whether the creation of the last survey's objects has begun. What has failed is repeated after the next survey.
+    has_tried: bool,
+    /// Why the last creation has failed.
+    refusal: Option<String>,
+}
+
+impl Memory {
+    fn job_for(&self, inputs: &Inputs) -> Option<JobAttempt<Arc<Survey>, String>> {
+        if self.inputs.as_deref() == Some(inputs) { self.job.as_ref().map(RetriedJob::attempt) } else { None }
+    }
+}
+
+/// Meaning of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Survey,
+    Confirm,
+    Create,
+    Report,
+}
+
+/// The start of a survey.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Effect(Arc<Inputs>, Timestamp);
+
+impl Domain for NewApps {
+    const NAME: &'static str = "git-new-apps";
+
+    type Store = dyn NewAppsStore;
+    type Key = Key<Namespace>;
+    type Snapshot = Option<View>;
+    type Action = Action;
+    type Check = NoCheck;
+    type Effect = Effect;
+    type Memory = Memory;
+
+    async fn load(&self, read: &Read<'_>, key: &Self::Key, memory: &Memory) -> Result<Option<View>, StoreError> {
+        let namespace = read.live().get(key).await?;
+        let Some(namespace) = namespace.present().filter(|namespace| namespace.has(&GIT_SETUP)) else {
+            return Ok(None);
+        };
+        let inputs = Arc::new(self.inputs(read, namespace).await?);
+        Ok(Some(View {
+            template: read.live().get(&Key::<VectorTemplate>::new(key.name(), TEMPLATE)).await?.found().cloned(),
+            job: memory.job_for(&inputs),
+            has_tried: memory.has_tried,
+            refusal: memory.refusal.clone(),
+            interval: self.releases.interval,
+            inputs,
+        }))
+    }
+
+    fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
+        let gone = Plan { gone: true, ..Plan::default() };
+        Ok(facts.snapshot.as_ref().map_or(gone, |view| decide::decide(view, facts.now)))
+    }
+
+    async fn verify(
+        &self,
+        _: &Read<'_>,
+        _: &Self::Key,
+        _: &mut Option<View>,
+        check: &NoCheck,
+    ) -> Result<CheckResult, StoreError> {
+        match *check {}
+    }
+
+    fn background(&self) -> Option<&Background<Self::Key>> {
+        Some(&self.background)
+    }
+
+    async fn perform(&self, Effect(inputs, now): &Effect, memory: &mut Memory) -> Result<(), Failure> {
+        let last = memory.job_for(inputs).and_then(|job| job.latest()?.clone().ok());
+        let survey = survey::run(self.releases.clone(), inputs.clone(), last, *now);
+        let job = RetriedJob::start(&self.background, Key::cluster(&inputs.project), None, survey);
+        *memory = Memory { inputs: Some(inputs.clone()), job: Some(job), ..Memory::default() };
+        Ok(())
+    }
+
+    fn decided(memory: &mut Memory, view: &Option<View>, now: Timestamp) {
+        if let (Some(job), Some(View { job: Some(seen), .. })) = (&mut memory.job, view) {
+            job.decided(seen, now);
+        }
+    }
+
+    fn note(memory: &mut Memory, _: &Option<View>, report: &Report<Self>) -> Vec<Event> {
+        if report.step.action == Action::Create {
+            memory.has_tried = true;
+            memory.refusal = report.result.as_ref().err().map(|failure| {
+                format!("the objects of a new app cannot be created: {failure}; have an admin run `konfidence setup`")
+            });
+        }
+        Vec::new()
+    }
+
+    fn kinds(kinds: &mut impl KindVisitor<Self>) {
+        let namespace = KindUse::<Namespace, Self>::watched(|_, changed| {
+            keys(changed.readable().filter(|namespace| namespace.has(&GIT_SETUP)).map(|_| changed.key.clone()))
+        });
+        kinds.kind(namespace.verbs([Get]));
+        // It is watched only for its cache, which the next poll reads.
+        kinds.kind(KindUse::<DeploymentTarget, Self>::watched(|_, _| keys([])).verbs([Create]));
+        kinds.kind::<Stage>(KindUse::live().verbs([Create]));
+        kinds.kind::<VectorPromotionConfig>(KindUse::live().verbs([Create]));
+        kinds.kind::<Landscape>(KindUse::live().verbs([List]));
+        kinds.kind::<VectorTemplate>(KindUse::live().writing_status());
+        kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.releases.settings.namespace));
+    }
+}

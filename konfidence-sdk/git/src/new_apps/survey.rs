@@ -1,0 +1,93 @@
+//! One look at a project's repository and clusters for apps that have no Stages yet. It runs in the background.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::GitAccess;
+use konfidence_types::{Stage, VectorPromotionConfig};
+
+use crate::project::apps::joining::Circumstances;
+use crate::project::apps::{Apps, Search, SetupRecord, recorded};
+use crate::{GitReleases, access};
+
+/// What a survey depends on in our own cluster. Its result counts only while this stays the same.
+#[derive(Clone, PartialEq)]
+pub(super) struct Inputs {
+    pub(super) project: String,
+    pub(super) record: SetupRecord,
+    pub(super) allowed: Vec<GitAccess>,
+    pub(super) secret: Option<Arc<Secret>>,
+    /// The names of the project's Landscapes, by their namespaces.
+    pub(super) landscapes: BTreeMap<String, String>,
+    /// The names and specs of its targets, and of the others in its repository.
+    pub(super) targets: Vec<DeploymentTarget>,
+}
+
+/// The Secret must not reach a log.
+impl std::fmt::Debug for Inputs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Inputs").field("project", &self.project).finish_non_exhaustive()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    /// The heads that were read, unless a change in a cluster could give another result for them.
+    settled_at: Option<Vec<String>>,
+    pub(super) joining: Vec<(DeploymentTarget, Stage, VectorPromotionConfig)>,
+    pub(super) waiting: Vec<String>,
+}
+
+/// Returns what is new. `last` is the previous result for the same inputs, which saves all work while no branch moves.
+pub(super) async fn run(
+    ports: GitReleases,
+    inputs: Arc<Inputs>,
+    last: Option<Arc<Survey>>,
+    now: Timestamp,
+) -> Result<Arc<Survey>, String> {
+    const UNFINISHED: &str = "the project's set-up has not finished; have an admin run `konfidence setup` again";
+    const CONNECTING: &str = "a cluster has not answered yet";
+    let Inputs { project, record, allowed, secret, landscapes, targets } = &*inputs;
+    let apps = record.file.as_deref().and_then(Apps::parse).ok_or(UNFINISHED)??;
+    let secret = secret.as_ref().ok_or(UNFINISHED)?;
+    let clusters = ports.clusters.as_deref().ok_or("this program reads no cluster; give it `with_clusters`")?;
+    let git = &*ports.git;
+    let mut heads = Vec::new();
+    for stage in &apps.environments {
+        if apps.project.name != *project || landscapes.get(&stage.namespace) != Some(&stage.name) {
+            return Err(UNFINISHED.into());
+        }
+        access::admit(&stage.target, allowed, project)?;
+        // The project's Stages fetch the branch in each interval anyway.
+        let head = git.head(&access::remote(secret, &stage.target)?, ports.interval.unsigned_abs()).await;
+        heads.push(head.map_err(|error| error.to_string())?);
+    }
+    if let Some(last) = last.filter(|last| last.settled_at.as_ref() == Some(&heads)) {
+        return Ok(last);
+    }
+
+    let trees = apps.read(git, &access::credentials(secret, &apps.environments[0].target.url)?).await?;
+    let mut expansion = apps.expand(&trees)?;
+    let recorded = recorded(targets, landscapes);
+    let mut survey = Survey::default();
+    if expansion.stages.iter().all(|stage| recorded.contains_key(&stage.to_string())) {
+        survey.settled_at = Some(heads);
+    } else {
+        expansion.keep_matches(&recorded);
+        let search = Search::read(&expansion, git, clusters, secret, &record.search_namespaces).await?;
+        expansion.find_matches(&search.ok_or(CONNECTING)?, &trees, &recorded);
+        let changes = expansion.changes(targets, landscapes)?;
+        let may_read_pods = crate::project::may_read_pods(allowed, "*");
+        let overlaps = expansion.examine(clusters, secret, may_read_pods, now).ok_or(CONNECTING)?.overlaps;
+        let (joining, waiting) =
+            expansion.joining(&Circumstances { changes: &changes, recorded: &recorded, allowed, overlaps: &overlaps });
+        let objects = joining.into_iter().map(|stage| serde_json::from_value(expansion.objects_of(stage).into()));
+        survey.joining = objects.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+        survey.waiting = waiting;
+    }
+    survey.waiting.extend(expansion.newly_left_out(&recorded, record));
+    Ok(Arc::new(survey))
+}

@@ -1,0 +1,270 @@
+//! The gates and checks of a stage in `konfidence.yaml`, and the policy that they stand for (V61).
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use konfidence_sdk_base::document::Mistake;
+use konfidence_sdk_core::internal::calendar::Calendar;
+use konfidence_types::GoDuration;
+use konfidence_types::git::GitTarget;
+use konfidence_types::policy::{
+    Check, Gate, HttpCheck, JobCheck, PolicyTarget, PrometheusCheck, Rollout, RolloutStep, ServedIn, StagePolicySpec,
+    Subjects, Window,
+};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::Environment;
+use crate::load::source::named_by;
+use crate::observe::apps::{OWN_CLUSTER, clusters_of};
+use crate::project::config::require_name;
+
+// The limits of a StagePolicy.
+const MAX_APPROVALS: i32 = 32;
+const MAX_CHECKS: usize = 8;
+const MAX_WINDOW: GoDuration = GoDuration::from_secs(744 * 3600);
+
+/// How long a query runs if its check has no `for`.
+const QUERY_DURATION: GoDuration = GoDuration::from_secs(300);
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(super) struct WindowEntry {
+    /// When it opens, as a cron expression of five fields.
+    schedule: String,
+    /// How long it stays open, such as `7h`.
+    #[schemars(with = "String")]
+    duration: GoDuration,
+    /// The IANA time zone of the schedule. Absent: UTC.
+    time_zone: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct CheckEntry {
+    /// The name by which commands and messages refer to it.
+    name: String,
+    /// How long it runs before the version becomes active. Absent: `5m` for a query, and otherwise until it has passed.
+    #[serde(rename = "for")]
+    #[schemars(with = "Option<String>")]
+    duration: Option<GoDuration>,
+    /// A query whose values must stay within limits. `${app}` and `${stage}` are filled in.
+    prometheus: Option<PrometheusCheck>,
+    /// Requests that must get a certain response. `${app}` and `${stage}` are filled in.
+    http: Option<HttpCheck>,
+    /// A Job that must complete.
+    job: Option<JobCheck>,
+    /// The users of whom one must report that the check has passed.
+    reported: Option<Subjects>,
+}
+
+/// The keys of one stage that become its policy.
+pub(super) struct Gates<'a> {
+    pub(super) approvals: Option<i32>,
+    pub(super) soak: Option<GoDuration>,
+    pub(super) window: Option<&'a WindowEntry>,
+    pub(super) checks: &'a [CheckEntry],
+}
+
+fn gate(name: &str, configure: impl FnOnce(&mut Gate)) -> Gate {
+    let mut gate = Gate::default();
+    gate.name = name.into();
+    configure(&mut gate);
+    gate
+}
+
+impl Gates<'_> {
+    /// Returns the policy of `stage`, or `None` if it has neither a gate nor a check.
+    pub(super) fn policy(&self, stage: &str, target: &GitTarget) -> Result<Option<StagePolicySpec>, Mistake> {
+        let place = |key: &str| format!("stages.{stage}.{key}");
+        let source = named_by(target);
+        let mut policy = StagePolicySpec::default();
+        policy.target = PolicyTarget::new(stage, Vec::new());
+        if let Some(required) = self.approvals {
+            if !(1..=MAX_APPROVALS).contains(&required) {
+                let remedy = format!("write a number from 1 to {MAX_APPROVALS}, or `approval: false` for no approval");
+                return Err(Mistake::new(place("approvals"), remedy));
+            }
+            policy.gates.push(gate("approvals", |gate| gate.approvals.get_or_insert_default().required = required));
+        }
+        if let Some(duration) = self.soak {
+            let mut served_in = ServedIn::default();
+            served_in.landscape = source.unwrap_or_default().into();
+            served_in.duration = Some(duration);
+            policy.gates.push(gate("soak", |gate| gate.served_in.push(served_in)));
+        }
+        if let Some(window) = self.window {
+            policy.gates.push(window.gate(&place("window"))?);
+        }
+        if let (None, Some(gate)) = (source, policy.gates.first()) {
+            let why = format!(
+                "nothing is promoted into the first stage, so this gate would hold nothing; move it to a stage after {stage}"
+            );
+            return Err(Mistake::new(place(&gate.name), why));
+        }
+        if !self.checks.is_empty() {
+            policy.rollout = Some(self.rollout(stage, target)?);
+        }
+        Ok((policy.rollout.is_some() || !policy.gates.is_empty()).then_some(policy))
+    }
+
+    fn rollout(&self, stage: &str, target: &GitTarget) -> Result<Rollout, Mistake> {
+        let mut rollout = Rollout::default();
+        for (index, entry) in self.checks.iter().enumerate() {
+            let place = format!("stages.{stage}.checks[{index}]");
+            if index == MAX_CHECKS {
+                return Err(Mistake::new(place, format!("a stage may have {MAX_CHECKS} checks; combine some")));
+            }
+            if rollout.checks.iter().any(|check| check.name == entry.name) {
+                return Err(Mistake::new(format!("{place}.name"), "another check has this name; rename one"));
+            }
+            entry.validate(&place, target)?;
+            rollout.checks.push(entry.translated(&place, stage)?);
+        }
+        rollout.steps = steps(self.checks);
+        Ok(rollout)
+    }
+}
+
+/// Returns steps in which each check runs for its own time. A step ends whenever the time of one check is over.
+fn steps(checks: &[CheckEntry]) -> Vec<RolloutStep> {
+    let ends: BTreeSet<_> = checks.iter().filter_map(CheckEntry::seconds).collect();
+    let mut steps = Vec::new();
+    let mut start = 0;
+    for end in if ends.is_empty() { [0].into() } else { ends } {
+        // A check without a time ends by itself, and a further step would run it again.
+        let running = checks.iter().filter(|check| check.seconds().map_or(start == 0, |own| own >= end));
+        let mut step = RolloutStep::default();
+        step.traffic = 100;
+        step.duration = (end > start).then(|| GoDuration::from_secs(end - start));
+        step.checks = running.map(|check| check.name.clone()).collect();
+        steps.push(step);
+        start = end;
+    }
+    steps
+}
+
+impl WindowEntry {
+    fn gate(&self, place: &str) -> Result<Gate, Mistake> {
+        if !(1..=MAX_WINDOW.as_nanos()).contains(&self.duration.as_nanos()) {
+            return Err(Mistake::new(format!("{place}.duration"), "write a duration above zero, and of at most 744h"));
+        }
+        let mut window = Window::default();
+        window.kind = "allow".into();
+        window.schedule.clone_from(&self.schedule);
+        window.duration = self.duration;
+        require_opening(&window, &format!("{place}.schedule"))?;
+        window.time_zone.clone_from(&self.time_zone);
+        require_opening(&window, &format!("{place}.timeZone"))?;
+        Ok(gate("window", |gate| gate.window = Some(window)))
+    }
+}
+
+/// Refuses a window that is invalid or never opens. A schedule has no year, so any time shows that.
+fn require_opening(window: &Window, place: &str) -> Result<(), Mistake> {
+    let calendar = Calendar::new([(&"window".to_owned(), &Some(window.clone()), &None)]);
+    calendar.mistake(Timestamp::UNIX_EPOCH).map_or(Ok(()), |why| Err(Mistake::new(place, why)))
+}
+
+impl CheckEntry {
+    fn seconds(&self) -> Option<u32> {
+        let duration = self.duration.or(self.prometheus.as_ref().map(|_| QUERY_DURATION))?;
+        Some(duration.as_signed_duration().as_secs().try_into().unwrap_or(u32::MAX))
+    }
+
+    fn validate(&self, place: &str, target: &GitTarget) -> Result<(), Mistake> {
+        let refuse = |key: &str, why: &str| Err(Mistake::new(format!("{place}{key}"), why));
+        require_name(&format!("{place}.name"), &self.name)?;
+        if self.seconds() == Some(0) {
+            return refuse(".for", "write a duration of at least one second, such as 10m");
+        }
+        match (&self.prometheus, &self.http, &self.job, &self.reported) {
+            (Some(query), None, None, None)
+                if query.preset.is_some() || query.query.as_ref().is_none_or(String::is_empty) =>
+            {
+                refuse(".prometheus", "write a `query`; a `preset` works only where Konfidence routes the traffic")
+            }
+            (Some(query), None, None, None) => require_name(&format!("{place}.prometheus.server"), &query.server),
+            (None, Some(http), None, None) if http.service.is_some() || http.server.is_empty() => {
+                refuse(".http", "write a `server`; a `service` works only where Konfidence deploys the application")
+            }
+            (None, Some(http), None, None) if !http.path.starts_with('/') || http.path.contains(' ') => {
+                refuse(".http.path", "write a path that begins with / and has no space")
+            }
+            (None, Some(http), None, None) => require_name(&format!("{place}.http.server"), &http.server),
+            (None, None, Some(_), None) if clusters_of(target) != [OWN_CLUSTER] => {
+                refuse(".job", "a Job cannot check a stage in another cluster; use `prometheus`, `http` or `reported`")
+            }
+            (None, None, None, Some(reporters)) if *reporters == Subjects::default() => {
+                refuse(".reported", "name the `users` or `groups` who may report")
+            }
+            (None, None, Some(_), None) | (None, None, None, Some(_)) if self.duration.is_some() => {
+                refuse(".for", "a Job or a report ends by itself; remove `for`")
+            }
+            (None, None, Some(_), None) | (None, None, None, Some(_)) => Ok(()),
+            _ => refuse("", "a check needs exactly one of `prometheus`, `http`, `job` and `reported`"),
+        }
+    }
+
+    /// Returns the check with the placeholders of a policy, in which `${stage}` is the Stage object, and so the app.
+    fn translated(&self, place: &str, stage: &str) -> Result<Check, Mistake> {
+        let mut check = Check::default();
+        check.name.clone_from(&self.name);
+        check.prometheus.clone_from(&self.prometheus);
+        check.http.clone_from(&self.http);
+        check.job.clone_from(&self.job);
+        check.reported.clone_from(&self.reported);
+        let mut texts = Vec::new();
+        if let Some(prometheus) = &mut check.prometheus {
+            texts.extend(prometheus.query.as_mut().map(|query| ("prometheus.query", query)));
+        }
+        if let Some(http) = &mut check.http {
+            texts.push(("http.path", &mut http.path));
+            texts.extend(http.contains.as_mut().map(|text| ("http.contains", text)));
+        }
+        for (key, text) in texts {
+            if has_unknown_placeholder(text) {
+                let why = "this has an unknown placeholder; use ${app} and ${stage}";
+                return Err(Mistake::new(format!("{place}.{key}"), why));
+            }
+            *text = text.replace("${stage}", stage).replace("${app}", "${stage}");
+        }
+        let job = json!(self.job).to_string();
+        if job.contains("${app}") || job.contains("${stage}") {
+            let why = "a Job has no placeholders; read the app's name from the environment variable KONFIDENCE_STAGE";
+            return Err(Mistake::new(format!("{place}.job"), why));
+        }
+        Ok(check)
+    }
+}
+
+/// A misspelt placeholder would query other series than the app's. `${1}` belongs to `label_replace`.
+fn has_unknown_placeholder(text: &str) -> bool {
+    let rest = text.replace("${app}", "").replace("${stage}", "");
+    ["{{", "{app}", "{stage}", "$app", "$stage"].iter().any(|misspelt| rest.contains(misspelt))
+        || rest.split("${").skip(1).any(|name| !name.starts_with(char::is_numeric))
+}
+
+impl Environment {
+    /// Returns its checks, in the order of the file.
+    pub fn checks(&self) -> &[Check] {
+        self.policy.as_ref().and_then(|policy| policy.rollout.as_ref()).map_or(&[], |rollout| &rollout.checks)
+    }
+
+    /// Returns its gates as further keys of a stage, each after a comma. A trial has no server for its checks.
+    pub(super) fn gates_for_trial(&self) -> String {
+        let mut keys = vec![String::new()];
+        for gate in self.policy.iter().flat_map(|policy| &policy.gates) {
+            let value = match (&gate.approvals, &gate.window) {
+                (Some(approvals), _) => json!(approvals.required),
+                (_, Some(window)) => {
+                    json!({"schedule": window.schedule, "duration": window.duration, "timeZone": window.time_zone})
+                }
+                _ => json!(gate.served_in.first().and_then(|source| source.duration)),
+            };
+            keys.push(format!("{}: {value}", gate.name));
+        }
+        keys.join(", ")
+    }
+}

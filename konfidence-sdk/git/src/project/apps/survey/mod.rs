@@ -1,0 +1,23 @@
+//! What `konfidence init` learns from the files and the history of a checkout (V65 to V67).
+//!
+//! All of this is guesswork, which a person confirms. The controllers never use it.
+//!
+//! | module | finds |
+//! |---|---|
+//! | `history` | the versions that each commit has changed |
+//! | `stages` | which names are stages, and their order |
+//! | `siblings`, `layouts` | the files that differ only in their stage, and the patterns that cover them |
+//! | `pins`, `entries` | the values that pin a version, and the entries of `apps` for one pattern |
+//! | `builds` | the apps that have nothing to promote |
+//! | `companions` | the versions that a promotion would leave behind |
+
+pub(super) mod builds;
+pub(super) mod companions;
+pub(super) mod entries;
+pub(super) mod history;
+pub(super) mod layouts;
+mod pins;
+mod siblings;
+mod stages;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,73 @@
+//! The form of a project for `konfidence try` (V69).
+
+use super::Apps;
+use super::proposal::entry_lines;
+use crate::project::proposal::scalar;
+use crate::project::stages::rules_of;
+use crate::{Files, fields};
+
+impl Apps {
+    /// Returns the file for a private clone at `url`, with simulated Applications, and an approval in place of each merge.
+    pub fn for_trial(&self, url: &str) -> String {
+        let mut lines = vec![
+            format!("project: {}", scalar(&self.project.name)),
+            format!("git: {{url: {}}}", scalar(url)),
+            "stages:".into(),
+        ];
+        for stage in &self.environments {
+            let rules = rules_of(&stage.target);
+            let approval = rules.require_approval || (stage.target.pull_request && !stage.target.auto_merge);
+            let from = rules.source.as_ref().map(|source| format!(", from: {}", scalar(source))).unwrap_or_default();
+            lines.push(format!(
+                "  {}: {{branch: {}, approval: {approval}{from}{}}}",
+                scalar(&stage.name),
+                scalar(&stage.target.branch),
+                stage.gates_for_trial()
+            ));
+        }
+        lines.push("apps:".into());
+        for entry in &self.entries {
+            lines.extend(entry_lines(entry));
+            lines.push("  argocd: \"simulated/{app}.{stage}\"".into());
+            lines.extend(entry.changes.iter().map(|url| format!("  changes: {}", scalar(url))));
+            lines.push(format!("  skipMissingStages: {}", entry.skip_missing_stages));
+        }
+        lines.join("\n") + "\n"
+    }
+
+    /// Returns those files of later stages on `branch` that have the comments of other updaters, without these comments.
+    pub fn without_updaters(&self, branch: &str, files: &Files) -> Files {
+        let is_later = |name: &str| {
+            self.environments.iter().skip(1).any(|stage| stage.name == name && stage.target.branch == branch)
+        };
+        let written = files.iter().filter(|(file, _)| {
+            self.stages_of(file).any(|(entry, app, stage)| is_later(stage) && !entry.excludes(&app))
+        });
+        written.filter_map(|(file, text)| Some((file.clone(), fields::without_updaters(text)?))).collect()
+    }
+
+    /// Returns a sentence about the gates that a trial honours, and about the checks that it leaves out.
+    pub fn notes_on_trial(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for stage in &self.environments {
+            let name = &stage.name;
+            let gates = stage.policy.as_ref().map_or(&[][..], |policy| &policy.gates);
+            if !gates.is_empty() {
+                let names: Vec<_> = gates.iter().map(|gate| &*gate.name).collect();
+                notes.push(format!("the trial honours these gates of {name}, in real time: {}", names.join(", ")));
+            }
+            if gates.iter().filter_map(|gate| gate.approvals.as_ref()).any(|approvals| approvals.required > 1) {
+                notes
+                    .push(format!("to approve for {name} as another person, add `--as alice` to `konfidence approve`"));
+            }
+            let checks: Vec<_> = stage.checks().iter().map(|check| &*check.name).collect();
+            if !checks.is_empty() {
+                notes.push(format!(
+                    "the trial runs no pods, so it leaves out the checks of {name}: {}",
+                    checks.join(", ")
+                ));
+            }
+        }
+        notes
+    }
+}

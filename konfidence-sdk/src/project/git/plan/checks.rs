@@ -1,0 +1,175 @@
+//! All that is checked before the first write of a set-up (V63).
+
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_types::policy::StagePolicy;
+use serde_json::json;
+
+use super::{SetupPlan, SetupRequest, summary};
+use crate::git::project::credentials;
+use crate::git::project::internal::{
+    Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
+    secret_with, some_of,
+};
+use crate::policy::internal::mistake_in_check;
+use crate::project::entry::Entry;
+use crate::project::git::apps::PlannedStage;
+use crate::project::git::{PACE, Patience, SetupHost};
+use crate::project::pushes::PushesError;
+use crate::project::{Project, ProjectError, ReleaseStore};
+use crate::store::{Key, Namespace, ObjectStore, Query};
+
+fn refused(why: impl std::fmt::Display) -> PushesError {
+    PushesError::Refused(format!("{why}; nothing was changed"))
+}
+
+impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
+    /// Checks the set-up of a project with `apps`, as `konfidence setup --dry-run` does, and returns what it would change.
+    ///
+    /// It reads the repository, tries the credentials, asks the git host about the branch's protection, finds the objects that
+    /// apply each app, and compares the file's gates with the stored ones.
+    ///
+    /// # Errors
+    /// [`ProjectError::Push`] if the file has a mistake, the repository cannot be written, a namespace or a field belongs to
+    /// another project, or two stages would observe the same workload. [`ProjectError::Store`] if a read fails.
+    pub async fn plan_setup(&self, request: &SetupRequest, host: &impl SetupHost) -> Result<SetupPlan, ProjectError> {
+        let entry = self.entry(false);
+        let apps = parse(&request.file, &self.name).map_err(PushesError::Invalid)?;
+        let record = entry.choices(&apps, request).await?;
+        let stored =
+            self.store.get_live(&Key::<Secret>::new(&apps.project.installation.0, apps.project.secret())).await?;
+        let secret =
+            secret_with(&apps.project, &apps.environments[0].target.url, stored.as_deref(), &request.credentials);
+        let landscapes = entry.landscapes().await?;
+        let recorded = recorded(&entry.targets(&landscapes).await?, &landscapes);
+
+        let expansion = Box::pin(find_apps(&apps, request, &secret, &record, &recorded, host)).await?;
+        let changes = Box::pin(self.compare_apps(&expansion)).await?;
+        let policies = entry.store.list_live(&Query::<StagePolicy>::within(&self.name)).await?.items;
+        let gates = expansion.gate_changes(&policies, &recorded, request.prunes).map_err(refused)?;
+        let examination = entry.examine_clusters(&expansion, request, &secret, host).await?;
+
+        let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
+        summary.extend(summary::of_grants(&expansion, request, &record));
+        let troubles = examination.findings.iter().filter_map(|finding| finding.as_ref().err());
+        summary.extend(troubles.chain(&gates.warnings).map(|why| format!("warning: {why}")));
+        let targets: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+        summary.extend(remarks_on_host(&*request.git, &secret, &targets).await);
+        summary.extend(gates.loosened.iter().map(|sentence| format!("loosened: {sentence}")));
+
+        let mut common = vec![json!(secret)];
+        common.extend(expansion.common_objects(&changes, !request.hides_pods, &record));
+        if request.allows_refresh {
+            common.extend(expansion.optional_grants(&record));
+        }
+        let stopped = expansion.stages.iter().filter(|stage| {
+            let is_read_only = stage.target.app.as_ref().is_some_and(|app| app.read_only);
+            (is_read_only || stage.unmatched().is_some()) && changes.changed.contains(&stage.to_string())
+        });
+        let header = ["app".into()].into_iter().chain(apps.environments.iter().map(|stage| stage.name.clone()));
+        Ok(SetupPlan {
+            table: [vec![header.collect()], expansion.table()].concat(),
+            notes: expansion.remarks.clone(),
+            findings: [summary::findings(&expansion, &changes, &gates), examination.findings].concat(),
+            project: self.name.clone(),
+            git: request.git.clone(),
+            stages: PlannedStage::all(&expansion),
+            may_loosen: false,
+            removed: if request.prunes { changes.gone.values().cloned().collect() } else { Vec::new() },
+            stopped: stopped.map(|stage| Key::new(&stage.environment.namespace, &stage.app)).collect(),
+            auto_join: record
+                .auto_join
+                .then(|| expansion.namespace_for_new_apps(&changes, !request.hides_pods, &record)),
+            summary,
+            secret,
+            common,
+            gates,
+        })
+    }
+}
+
+fn parse(file: &str, project: &str) -> Result<Apps, String> {
+    let apps = Apps::parse(file).ok_or("the file has no key `apps`; `konfidence init` proposes one")??;
+    apps.validate_checks(mistake_in_check)?;
+    if apps.project.name != project {
+        return Err(format!("the file is for the project {}, and not for {project}; open that one", apps.project.name));
+    }
+    Ok(apps)
+}
+
+/// Returns the apps in the repository, each with the objects that apply it.
+async fn find_apps<'a>(
+    apps: &'a Apps,
+    request: &SetupRequest,
+    secret: &Secret,
+    record: &SetupRecord,
+    recorded: &Recorded,
+    host: &impl SetupHost,
+) -> Result<Expansion<'a>, PushesError> {
+    let git = &*request.git;
+    let credentials = credentials(secret, &apps.environments[0].target.url).map_err(refused)?;
+    let trees = apps.read(git, &credentials).await.map_err(refused)?;
+    let mut expansion = apps.expand(&trees).map_err(refused)?;
+    for stage in &apps.environments {
+        prove_access(git, Some(secret), &stage.target).await.map_err(refused)?;
+    }
+    let mut patience = Patience::default();
+    let search = loop {
+        match Search::read(&expansion, git, &*request.clusters, secret, &record.search_namespaces)
+            .await
+            .map_err(refused)?
+        {
+            Some(search) => break search,
+            None => wait_for_clusters(&mut patience, host).await?,
+        }
+    };
+    expansion.find_matches(&search, &trees, recorded);
+    if expansion.stages.is_empty() {
+        return Err(refused(some_of(&expansion.remarks)));
+    }
+    Ok(expansion)
+}
+
+/// Waits twice as long as for a controller, so that a port can give a cluster up after a minute and say why.
+async fn wait_for_clusters(patience: &mut Patience, host: &impl SetupHost) -> Result<(), PushesError> {
+    patience.spend("a cluster has not listed its objects within two minutes; check that it can be reached")?;
+    host.pause(PACE * 2).await;
+    Ok(())
+}
+
+impl Entry<'_> {
+    /// Returns the last set-up's choices with those of `request`. Refuses a namespace that belongs to another project.
+    async fn choices(&self, apps: &Apps, request: &SetupRequest) -> Result<SetupRecord, PushesError> {
+        let mut record = SetupRecord::default();
+        for name in apps.environments.iter().map(|stage| &*stage.namespace).chain([self.project]) {
+            let Some(live) = self.store.get_live(&Key::<Namespace>::cluster(name)).await? else { continue };
+            apps.project.require_own(&live).map_err(refused)?;
+            if name == self.project {
+                record = live.value(&GIT_SETUP).unwrap_or_default();
+            }
+        }
+        record.auto_join = request.auto_join.unwrap_or(record.auto_join);
+        if !request.search_namespaces.is_empty() {
+            record.search_namespaces = request.search_namespaces.iter().cloned().collect();
+        }
+        Ok(record)
+    }
+
+    /// Reads each cluster as the controllers do. One that does not answer ends in a finding.
+    async fn examine_clusters(
+        &self,
+        expansion: &Expansion<'_>,
+        request: &SetupRequest,
+        secret: &Secret,
+        host: &impl SetupHost,
+    ) -> Result<Examination, PushesError> {
+        let mut patience = Patience::default();
+        loop {
+            let now = self.promotions().clock().now();
+            match expansion.examine(&*request.clusters, secret, !request.hides_pods, now) {
+                Some(mut found) => return found.overlaps.pop_first().map_or(Ok(found), |(_, why)| Err(refused(why))),
+                None => wait_for_clusters(&mut patience, host).await?,
+            }
+        }
+    }
+}

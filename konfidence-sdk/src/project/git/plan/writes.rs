@@ -1,0 +1,158 @@
+//! The writes of a set-up. New gates hold before any Stage changes, and old ones are loosened only afterwards (V62).
+
+use konfidence_types::policy::{StagePolicy, StagePolicySpec};
+use konfidence_types::{Conditions, condition};
+use kube::ResourceExt;
+
+use super::SetupPlan;
+use crate::git::project::internal::{APPS_JOINED, FROM_FILE, PolicyChange};
+use crate::project::entry::Entry;
+use crate::project::git::{Patience, SetupHost};
+use crate::project::pushes::PushesError;
+use crate::project::{Project, ProjectError, ReleaseStore};
+use crate::store::{Key, Patch, Query, StoreError};
+
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
+    /// Carries out a [plan](Self::plan_setup), and returns sentences about the result. Nothing is committed to git.
+    ///
+    /// # Errors
+    /// [`ProjectError::Push`] if the plan loosens a gate without [consent](SetupPlan::allow_loosening), if one of its policies has
+    /// changed since it was made, or if the controllers do not answer. A new plan goes on where this one has stopped.
+    pub async fn set_up(&self, plan: &SetupPlan, host: &impl SetupHost) -> Result<Vec<String>, ProjectError> {
+        if plan.project != self.name {
+            return Err(
+                PushesError::Invalid(format!("this plan is for the project {}; open that one", plan.project)).into()
+            );
+        }
+        if let (Some(first), false) = (plan.loosened_gates().first(), plan.may_loosen) {
+            let why = format!("{first}; confirm all loosened gates with --allow-loosening; nothing was changed");
+            return Err(PushesError::Refused(why).into());
+        }
+        Ok(Box::pin(self.entry(false).carry_out(plan, host)).await?)
+    }
+}
+
+impl Entry<'_> {
+    async fn carry_out(&self, plan: &SetupPlan, host: &impl SetupHost) -> Result<Vec<String>, PushesError> {
+        for object in &plan.common {
+            host.apply(object).await?;
+        }
+        for change in &plan.gates.policies {
+            self.write_policy(&change.name, change.before.as_ref(), &change.meanwhile).await?;
+        }
+        self.wait_for_policies(host).await?;
+
+        let mut lines = Vec::new();
+        for stage in &plan.removed {
+            lines.extend(self.remove_with_pull_request(stage, &*plan.git, Some(&plan.secret)).await?);
+        }
+        self.apply_stages(&plan.stages, host).await?;
+        for stage in &plan.stopped {
+            lines.extend(self.close_pull_request(stage, &*plan.git, Some(&plan.secret)).await?);
+        }
+
+        for PolicyChange { name, meanwhile, after, .. } in &plan.gates.policies {
+            match after {
+                Some(after) => self.write_policy(name, Some(meanwhile), after).await?,
+                None => _ = self.policies().lift_as(&Key::new(self.project, name), &host.author().await?.name).await?,
+            }
+        }
+        lines.extend(self.wait_for_policies(host).await?);
+        if let Some(namespace) = &plan.auto_join {
+            host.apply(namespace).await?;
+            lines.extend(self.wait_for_new_apps(host).await?);
+        }
+        let held = plan.stages.iter().filter(|stage| stage.is_held).count();
+        let following = plan.stages.len() - held;
+        let others = if held == 0 { String::new() } else { format!(" (held: {held})") };
+        lines.push(format!(
+            "{following} Stages follow git{others}, and nothing was committed; next: `konfidence status`"
+        ));
+        Ok(lines)
+    }
+
+    /// Gives a policy `spec`, unless it has another one than the admin was shown.
+    async fn write_policy(
+        &self,
+        name: &str,
+        shown: Option<&StagePolicySpec>,
+        spec: &StagePolicySpec,
+    ) -> Result<(), PushesError> {
+        let key = Key::<StagePolicy>::new(self.project, name);
+        let change = |policy: &mut StagePolicy| {
+            policy.metadata.namespace = Some(self.project.into());
+            policy.labels_mut().insert(FROM_FILE.into(), "true".into());
+            policy.spec = spec.clone();
+        };
+        loop {
+            let stored = self.store.get_live(&key).await?;
+            if stored.as_ref().map(|stored| &stored.spec).filter(|stored| !stored.lifted) != shown {
+                return Err(PushesError::Refused(format!(
+                    "StagePolicy {key} has changed meanwhile; run the set-up again"
+                )));
+            }
+            let written = if let Some(stored) = stored {
+                self.store.patch(&key, &Patch::edit(&*stored, change)).await
+            } else {
+                let mut policy = StagePolicy::new(name, StagePolicySpec::default());
+                change(&mut policy);
+                self.store.create(&policy).await
+            };
+            if !matches!(written, Err(StoreError::Conflict { .. })) {
+                return Ok(written.map(drop)?);
+            }
+        }
+    }
+
+    /// Waits until the file's policies hold all Stages that exist. Returns a warning for each in which the controller finds a mistake.
+    async fn wait_for_policies(&self, host: &impl SetupHost) -> Result<Vec<String>, PushesError> {
+        let mut patience = Patience::default();
+        loop {
+            let mut policies = self.store.list_live(&Query::<StagePolicy>::within(self.project)).await?.items;
+            policies.retain(|policy| policy.labels().contains_key(FROM_FILE));
+            let Some(pending) = policies.iter().find(|policy| !is_in_force(policy)) else {
+                let warnings = policies.iter().filter_map(|policy| {
+                    let invalid = policy.condition("Ready").filter(|ready| ready.reason == "InvalidPolicy")?;
+                    Some(format!(
+                        "warning: {} takes no version until this is corrected: {}",
+                        policy.spec.target.landscape, invalid.message
+                    ))
+                });
+                return Ok(warnings.collect());
+            };
+            let why = format!(
+                "StagePolicy {} has no effect yet: check that the controllers run the domain policy",
+                pending.name_any()
+            );
+            host.pause(patience.spend(why)?).await;
+        }
+    }
+
+    /// Returns a warning unless a controller reports on the new apps.
+    async fn wait_for_new_apps(&self, host: &impl SetupHost) -> Result<Option<String>, PushesError> {
+        const NOBODY: &str =
+            "warning: no controller looks for new apps; install Konfidence with --set domains.git.autoJoin=true";
+        let mut patience = Patience::default();
+        while self
+            .template()
+            .await?
+            .status
+            .as_ref()
+            .and_then(|status| condition(&status.conditions, APPS_JOINED))
+            .is_none()
+        {
+            match patience.spend(NOBODY) {
+                Ok(pause) => host.pause(pause).await,
+                Err(_) => return Ok(Some(NOBODY.into())),
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn is_in_force(policy: &StagePolicy) -> bool {
+    let enforced = policy.condition("Enforced");
+    enforced.is_some_and(|enforced| {
+        enforced.observed_generation == policy.metadata.generation && enforced.reason != "Marking"
+    })
+}

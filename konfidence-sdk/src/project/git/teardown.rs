@@ -1,0 +1,227 @@
+//! The removal of an app, and the end of a whole project. Git and the workloads stay as they are (V64).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::GIT_ACCESS;
+use konfidence_types::policy::StagePolicy;
+use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate, label};
+use kube::ResourceExt;
+
+use super::SetupHost;
+use crate::git::Git;
+use crate::git::project::TEMPLATE;
+use crate::git::project::internal::{AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, refresh_role};
+use crate::project::entry::Entry;
+use crate::project::pushes::PushesError;
+use crate::project::{Project, ProjectError, ReleaseStore};
+use crate::store::{Key, Namespace, Object, ObjectStore, Patch, Precondition, Query, StoreError};
+
+/// What [`Project::tear_down`] needs of the program that runs it.
+#[allow(async_fn_in_trait, reason = "the entry is generic, so its future is `Send` if those of the host are")]
+pub trait TeardownHost: SetupHost {
+    /// Deletes the `Role`, `RoleBinding`, `ClusterRole` or `ClusterRoleBinding` of this name, if it exists. Without a
+    /// namespace, it is deleted wherever it exists.
+    async fn delete_rbac(&self, kind: &str, namespace: Option<&str>, name: &str) -> Result<(), PushesError>;
+}
+
+/// What the end of a project deletes. Show it to the admin, and pass it to [`Project::tear_down`].
+#[non_exhaustive]
+pub struct TeardownPlan {
+    /// A sentence about each thing that is deleted, and about what stays.
+    pub summary: Vec<String>,
+    project: String,
+    /// The namespaces that the set-up has made for the stages, with the names of their Landscapes.
+    stages: BTreeMap<String, String>,
+    /// The kind, the namespace and the name of each role. Its binding has the same name.
+    roles: BTreeSet<(&'static str, Option<String>, String)>,
+    secret: Option<Arc<Secret>>,
+}
+
+impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
+    /// Returns what ending this project would delete. The controllers are the Helm `release` in `namespace`.
+    ///
+    /// # Errors
+    /// [`ProjectError::Push`] if the project is not released through git, and [`ProjectError::Store`] if a read fails.
+    pub async fn plan_teardown(&self, namespace: &str, release: &str) -> Result<TeardownPlan, ProjectError> {
+        let project = &self.name;
+        let entry = self.entry(false);
+        let key = Key::<Secret>::new(namespace, format!("git-{project}"));
+        let secret = self.store.get_live(&key).await?;
+        let namespaces = entry.store.list_live(&Query::<Namespace>::all()).await?.items;
+        let allowed = namespaces.iter().find(|own| own.name_any() == *project).and_then(|own| own.value(&GIT_ACCESS));
+        if allowed.is_none() && secret.is_none() {
+            return Err(
+                PushesError::NotFound(format!("no project {project} is released through git: check its name")).into()
+            );
+        }
+        let offered = namespaces.iter().filter(|other| other.labels().get(label::ADOPTABLE_BY) == Some(project));
+        let stages = offered.map(|other| other.name_any()).filter_map(|name| {
+            let stage = name.strip_prefix(&format!("{project}-"))?.strip_suffix("-stage")?.to_owned();
+            Some((name, stage))
+        });
+        let stages: BTreeMap<_, _> = stages.collect();
+
+        let observer = observer_role(release, project);
+        let mut roles = BTreeSet::from([("ClusterRole", None, observer.clone())]);
+        roles.extend(["applications", "helmreleases"].map(|resource| ("Role", None, refresh_role(project, resource))));
+        // A project with `components` has a role for its CI, and one for each object that it refreshes.
+        roles.insert(("Role", Some(project.clone()), "konfidence-pusher".into()));
+        for object in
+            allowed.iter().flatten().filter(|access| access.patterns.is_empty()).flat_map(|access| &access.observe)
+        {
+            let (namespace, role) = match object.split('/').collect::<Vec<_>>()[..] {
+                ["Application", namespace, name] => (namespace, format!("konfidence-refresh-{name}")),
+                ["HelmRelease", namespace, name] => (namespace, format!("konfidence-reconcile-{name}")),
+                _ => continue,
+            };
+            roles.insert(("Role", Some(namespace.into()), role));
+        }
+
+        let mut summary =
+            vec![format!("it deletes the Stages, flows and gates of {project}, and closes its pull requests")];
+        summary.extend(stages.keys().map(|name| format!("it deletes the namespace {name}")));
+        summary.push(format!("it deletes the ClusterRole {observer}, and the roles for refreshing"));
+        summary.push(match secret {
+            Some(_) => format!("it deletes the Secret {key}; revoke its token at the git host"),
+            None => format!(
+                "warning: the Secret {key} does not exist; if Konfidence runs elsewhere, name that with --installation"
+            ),
+        });
+        let keys = secret.iter().flat_map(|secret| secret.data.iter().flat_map(BTreeMap::keys));
+        summary.extend(keys.filter_map(|key| key.strip_prefix("cluster.")).map(|cluster| {
+            format!(
+                "in the cluster {cluster}, revoke the grant with `kubectl delete clusterrolebinding,clusterrole konfidence-access-{project}` and \
+                 `kubectl -n konfidence-access delete serviceaccount {project}`"
+            )
+        }));
+        summary.push(format!("git and the workloads stay as they are, and so does the namespace {project} with the history and your own objects"));
+        Ok(TeardownPlan { summary, project: project.clone(), stages, roles, secret })
+    }
+
+    /// Ends the project, and returns a sentence about each pull request that was closed or could not be closed.
+    ///
+    /// # Errors
+    /// Any error of the store or the host. A new plan goes on where this one has stopped.
+    pub async fn tear_down(
+        &self,
+        plan: &TeardownPlan,
+        git: &dyn Git,
+        host: &impl TeardownHost,
+    ) -> Result<Vec<String>, ProjectError> {
+        if plan.project != self.name {
+            return Err(
+                PushesError::Invalid(format!("this plan is for the project {}; open that one", plan.project)).into()
+            );
+        }
+        let entry = self.entry(false);
+        let lines = Box::pin(entry.remove_stages(plan, git, &host.author().await?.name)).await?;
+        for (kind, namespace, name) in &plan.roles {
+            host.delete_rbac(&format!("{kind}Binding"), namespace.as_deref(), name).await?;
+            host.delete_rbac(kind, namespace.as_deref(), name).await?;
+        }
+        entry.edit_namespace(|namespace| namespace.put(&GIT_ACCESS, None)).await?;
+        if let Some(secret) = &plan.secret {
+            delete(&self.store, &Key::of(&**secret)).await?;
+        }
+        Ok(lines)
+    }
+}
+
+/// Deletes an object if it exists.
+async fn delete<K: Object>(store: &impl ObjectStore<K>, key: &Key<K>) -> Result<(), StoreError> {
+    let Some(stored) = store.get_live(key).await?.filter(|stored| stored.meta().deletion_timestamp.is_none()) else {
+        return Ok(());
+    };
+    match store.delete(key, &Precondition { uid: stored.meta().uid.clone(), resource_version: None }).await {
+        Err(StoreError::NotFound { .. }) => Ok(()),
+        result => result,
+    }
+}
+
+impl Entry<'_> {
+    async fn remove_stages(&self, plan: &TeardownPlan, git: &dyn Git, admin: &str) -> Result<Vec<String>, PushesError> {
+        // Otherwise the apps would join again.
+        self.edit_namespace(|namespace| {
+            namespace.put(&GIT_SETUP, None);
+            namespace.labels_mut().remove(AUTO_JOIN);
+        })
+        .await?;
+        let mut lines = Vec::new();
+        for namespace in plan.stages.keys() {
+            for stage in self.store.list_live(&Query::<Stage>::within(namespace)).await?.items {
+                delete(&self.store, &Key::of(&*stage)).await?;
+            }
+            for target in self.store.list_live(&Query::<DeploymentTarget>::within(namespace)).await?.items {
+                lines.extend(close(&target, git, plan.secret.as_deref()).await);
+                delete(&self.store, &Key::of(&*target)).await?;
+            }
+        }
+        for config in self.store.list_live(&Query::<VectorPromotionConfig>::within(self.project)).await?.items {
+            if plan.stages.values().any(|stage| *stage == config.spec.target.landscape) {
+                delete(&self.store, &Key::of(&*config)).await?;
+            }
+        }
+        for policy in self.store.list_live(&Query::<StagePolicy>::within(self.project)).await?.items {
+            if policy.labels().contains_key(FROM_FILE) && !policy.spec.lifted {
+                self.policies().lift_as(&Key::of(&*policy), admin).await?;
+            }
+        }
+        for (namespace, stage) in &plan.stages {
+            delete(&self.store, &Key::<Landscape>::new(self.project, stage)).await?;
+            delete(&self.store, &Key::<Namespace>::cluster(namespace)).await?;
+        }
+        delete(&self.store, &Key::<VectorTemplate>::new(self.project, TEMPLATE)).await?;
+        Ok(lines)
+    }
+
+    async fn edit_namespace(&self, change: fn(&mut Namespace)) -> Result<(), StoreError> {
+        let key = Key::<Namespace>::cluster(self.project);
+        while let Some(stored) = self.store.get_live(&key).await? {
+            match self.store.patch(&key, &Patch::edit(&*stored, change)).await {
+                Err(StoreError::Conflict { .. }) => {}
+                written => return written.map(drop),
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes an app from a stage. Its Stage goes first, so that the controllers open no further pull request.
+    pub(super) async fn remove_with_pull_request(
+        &self,
+        stage: &Key<Stage>,
+        git: &dyn Git,
+        secret: Option<&Secret>,
+    ) -> Result<Option<String>, StoreError> {
+        delete(&self.store, stage).await?;
+        let Some(target) = self.target_of_app(stage).await? else { return Ok(None) };
+        let line = close(&target, git, secret).await;
+        self.remove_app(stage, &target).await?;
+        Ok(line)
+    }
+
+    pub(super) async fn close_pull_request(
+        &self,
+        stage: &Key<Stage>,
+        git: &dyn Git,
+        secret: Option<&Secret>,
+    ) -> Result<Option<String>, StoreError> {
+        let Some(target) = self.target_of_app(stage).await? else { return Ok(None) };
+        Ok(close(&target, git, secret).await)
+    }
+
+    async fn target_of_app(&self, stage: &Key<Stage>) -> Result<Option<Arc<DeploymentTarget>>, StoreError> {
+        self.store.get_live(&Key::<DeploymentTarget>::new(stage.namespace(), stage.name())).await
+    }
+}
+
+/// Closes a target's pull request, and returns a sentence about that. An expired token must not keep a project from ending.
+async fn close(target: &DeploymentTarget, git: &dyn Git, secret: Option<&Secret>) -> Option<String> {
+    match close_pull_request(git, secret, target).await {
+        Ok(page) => page.map(|page| format!("closed {page}")),
+        Err(why) => Some(format!("warning: close the pull request for {} by hand: {why}", Key::of(target))),
+    }
+}

@@ -1,0 +1,120 @@
+//! The gates in `konfidence.yaml`.
+
+use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk::project::SetupHost;
+use konfidence_sdk::types::policy::StagePolicy;
+use serde_json::json;
+
+use super::has;
+use super::world::{file, ready, story};
+
+const ALL: &str = "approvals: 2, soak: 1h, window: {schedule: '0 9 * * MON-THU', duration: 7h, timeZone: Europe/Berlin}, \
+                   checks: [{name: errors, for: 10m, prometheus: {server: main, query: 'e{a=\"${app}\",s=\"${stage}\"}', max: 0.1}}]";
+
+#[test]
+fn v61_the_keys_of_a_stage_become_its_policy() {
+    let more = "}}, {name: up, for: 1m, http: {server: web, path: '/${app}'}}, {name: ci, reported: {users: [ci]}}]";
+    let policy = json!(Apps::parse(&file(&ALL.replace("}}]", more))).unwrap().unwrap().environments[1].policy);
+    let gates = json!([
+        {"name": "approvals", "approvals": {"required": 2}},
+        {"name": "soak", "servedIn": [{"landscape": "dev", "for": "1h0m0s"}]},
+        {"name": "window", "window": {"kind": "allow", "schedule": "0 9 * * MON-THU", "duration": "7h0m0s", "timeZone": "Europe/Berlin"}},
+    ]);
+    let steps = json!([
+        {"traffic": 100, "duration": "1m0s", "checks": ["errors", "up", "ci"]},
+        {"traffic": 100, "duration": "9m0s", "checks": ["errors"]},
+    ]);
+    assert_eq!([&policy["gates"], &policy["rollout"]["steps"]], [&gates, &steps]);
+    assert_eq!(policy["rollout"]["checks"][0]["prometheus"]["query"], r#"e{a="${stage}",s="prod"}"#);
+    assert_eq!(policy["rollout"]["checks"][1]["http"]["path"], "/${stage}");
+}
+
+#[test]
+fn v61_v63_a_mistake_has_its_field_and_its_line() {
+    story(|team| {
+        for (right, wrong, field, line) in [
+            ("approvals: 2", "approvals: 0", "prod.approvals", 5),
+            ("1h", "1 hour", "prod.soak", 5),
+            ("MON-THU", "MON-THU *", "prod.window.schedule", 5),
+            ("* * MON-THU", "30 2 *", "prod.window.schedule", 5),
+            ("7h", "0s", "prod.window.duration", 5),
+            ("Berlin", "Bonn", "prod.window.timeZone", 5),
+            ("${app}", "{app}", "prod.checks[0].prometheus.query", 5),
+            ("${app}", "${namespace}", "prod.checks[0].prometheus.query", 5),
+            (", max: 0.1", "", "prod.checks[0]", 5),
+            ("10m", "0s", "prod.checks[0].for", 5),
+            ("}}]", "}}, {name: errors}]", "prod.checks[1].name", 5),
+            ("}}]", "}}, {name: other}]", "prod.checks[1]", 5),
+            ("dev: {}", "dev: {soak: 1h}", "dev.soak", 4),
+        ] {
+            let refusal = team.plan(&file(ALL).replace(right, wrong), |_| ()).err().unwrap().to_string();
+            has(&refusal, &format!("stages.{field}: "));
+            has(&refusal, &format!("line {line}"));
+        }
+    });
+}
+
+#[test]
+fn v62_a_gate_is_loosened_only_with_consent() {
+    story(|team| {
+        team.set_up(ALL, |_| ());
+        for (old, new, loosens) in [
+            ("approvals: 2", "approvals: 3", false),
+            ("approvals: 2", "approvals: 1", true),
+            ("approvals: 2,", "", true),
+            ("1h", "2h", false),
+            ("1h", "59m", true),
+            ("7h", "6h", false),
+            ("7h", "8h", true),
+            ("THU", "FRI", true),
+            ("10m", "20m", false),
+            ("10m", "5m", true),
+            ("0.1", "0.2", true),
+            ("errors", "renamed", true),
+        ] {
+            let plan = team.plan(&file(&ALL.replace(old, new)), |_| ()).unwrap();
+            assert_eq!(plan.loosened_gates().len(), usize::from(loosens), "{old} → {new}");
+            assert!(plan.findings.iter().any(Result::is_err));
+            if loosens {
+                has(&ready(team.project.set_up(&plan, team)).unwrap_err().to_string(), "--allow-loosening");
+            }
+        }
+        let outdated = team.plan(&file(&ALL.replace("1h", "2h")), |_| ()).unwrap();
+        team.set_up(&ALL.replace("1h", "3h"), |_| ());
+        has(&ready(team.project.set_up(&outdated, team)).unwrap_err().to_string(), "has changed meanwhile");
+    });
+}
+
+#[test]
+fn v62_no_version_slips_between_an_old_gate_and_a_new_one() {
+    story(|team| {
+        team.set_up("approval: false, soak: 1h", |_| ());
+        team.commit("cart/dev", "tag: v2");
+        team.wait();
+        for prod in ["soak: 1s", "approval: false, soak: 1h", "approval: true"] {
+            team.set_up(prod, |_| ());
+            assert_eq!(team.values("cart/prod"), "tag: v1", "{prod}");
+        }
+        assert_eq!(team.all::<StagePolicy>().len(), 0);
+    });
+}
+
+#[test]
+fn v62_policies_of_people_stay_and_orphans_are_named() {
+    story(|team| {
+        team.set_up("soak: 1h", |_| ());
+        for (name, spec) in [
+            ("renamed", json!({"target": {"landscape": "production"}})),
+            ("of-app", json!({"target": {"landscape": "prod", "stages": ["basket"]}})),
+            ("slow", json!({"target": {"landscape": "prod"}, "rollout": {"steps": [{"traffic": 100}]}})),
+        ] {
+            let metadata = json!({"namespace": "shop", "name": name});
+            ready(team.apply(&json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy", "metadata": metadata, "spec": spec}))).unwrap();
+        }
+        has(&team.plan(&file(ALL), |_| ()).err().unwrap().to_string(), "the StagePolicy slow has a `rollout`");
+        let shown = team.set_up("", |request| request.prunes = true);
+        has(&shown, "the StagePolicy renamed names the stage production");
+        has(&shown, "the StagePolicy of-app names the app basket in prod");
+        assert_eq!(team.all::<StagePolicy>().len(), 3);
+    });
+}

@@ -1,0 +1,240 @@
+//! A team's repository and cluster in memory, under the real controllers, and an admin who uses only the SDK's public entry.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use jiff::SignedDuration;
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk::clock::ManualClock;
+use konfidence_sdk::delivery::{self, Delivery};
+use konfidence_sdk::git::{ClusterCache, Clusters, Git, GitReleases, MemoryGit, NewApps, Settings};
+use konfidence_sdk::kernel::Runner;
+use konfidence_sdk::landscape::{self, Landscapes};
+use konfidence_sdk::policy::Policies;
+use konfidence_sdk::project::pushes::PushesError;
+use konfidence_sdk::project::{Project, ProjectError, SetupHost, SetupPlan, SetupRequest, TeardownHost};
+use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::store::engine::{Document, Engine, EngineError, Options, Scope};
+use konfidence_sdk::store::{MemoryStore, Namespace, Object, Precondition};
+use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk::types::policy::{Author, StagePolicy};
+use konfidence_sdk::types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
+use serde_json::{Value, json};
+
+use crate::host::{URL, remote};
+
+pub(super) fn ready<T>(future: impl Future<Output = T>) -> T {
+    Box::pin(future).now_or_never().unwrap()
+}
+
+/// Returns a `konfidence.yaml` in whose fifth line prod has these keys.
+pub(super) fn file(prod: &str) -> String {
+    format!(
+        "project: shop\ngit: {{url: '{URL}'}}\nstages:\n  dev: {{}}\n  prod: {{{prod}}}\n\
+         apps: [{{fields: [{{file: '{{app}}/{{stage}}/values.yaml', path: '**.tag'}}]}}]"
+    )
+}
+
+#[derive(Default)]
+struct OneCluster(ClusterCache);
+
+impl Clusters for OneCluster {
+    fn watch(&self, _: Option<&str>) -> ClusterCache {
+        self.0.clone()
+    }
+}
+
+pub(super) struct Team<'a> {
+    pub(super) project: Project<MemoryStore>,
+    pub(super) git: Arc<MemoryGit>,
+    /// The kind and the name of each role and binding.
+    pub(super) rbac: RefCell<BTreeSet<String>>,
+    clock: Arc<ManualClock>,
+    cluster: Arc<OneCluster>,
+    /// The name of each Application, and the `APP/STAGE` that it applies.
+    applications: RefCell<Vec<(String, String)>>,
+    turn: RefCell<&'a mut dyn FnMut()>,
+}
+
+/// Runs a story about a repository in which `cart` has v1 in dev and prod.
+pub(super) fn story(action: fn(&Team<'_>)) {
+    let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
+    let store = MemoryStore::over(Engine::new(Options::new(clock.clone())));
+    let git = Arc::new(MemoryGit::default());
+    let cluster = Arc::new(OneCluster::default());
+    for kind in ClusterCache::kinds() {
+        cluster.0.listed(&kind.kind, &BTreeSet::new());
+    }
+    let releases =
+        GitReleases::new(git.clone(), Settings::default()).with_cluster(store.clone()).with_clusters(cluster.clone());
+    macro_rules! runners {
+        ($($name:ident = $reconciler:expr;)+) => {$(
+            let $name = $reconciler.with_clock(clock.clone());
+            let mut $name = Runner::new(&$name, store.clone());
+        )+};
+    }
+    runners! {
+        new_apps = NewApps::new(releases.clone()).over(store.clone());
+        releases = releases.over(store.clone());
+        promotions = Promotions::over(store.clone());
+        policies = Policies::over(store.clone());
+        delivery = Delivery::over(store.clone(), delivery::Settings::default());
+        landscapes = Landscapes::over(store.clone(), landscape::Settings::default());
+    }
+    let mut turn = || {
+        ready(new_apps.run_until_idle()).unwrap();
+        ready(policies.run_until_idle()).unwrap();
+        ready(releases.run_until_idle()).unwrap();
+        ready(promotions.run_until_idle()).unwrap();
+        ready(delivery.run_until_idle()).unwrap();
+        ready(landscapes.run_until_idle()).unwrap();
+    };
+    let project = Project::open(store.clone(), "shop").with_clock(clock.clone());
+    let (rbac, applications) = Default::default();
+    let team = Team { project, git, rbac, clock, cluster, applications, turn: RefCell::new(&mut turn) };
+    ready(team.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "konfidence-system"}})))
+        .unwrap();
+    team.add("cart/dev", "tag: v1");
+    team.add("cart/prod", "tag: v1");
+    action(&team);
+}
+
+impl Team<'_> {
+    pub(super) fn commit(&self, folder: &str, values: &str) {
+        self.git.commit("main", &format!("{folder}/values.yaml"), values);
+    }
+
+    pub(super) fn values(&self, folder: &str) -> String {
+        self.git.file("main", &format!("{folder}/values.yaml")).unwrap()
+    }
+
+    pub(super) fn head(&self) -> String {
+        ready(self.git.head(&remote(), Duration::ZERO)).unwrap()
+    }
+
+    /// Creates an Application with a name that says nothing about its folder.
+    pub(super) fn deploy(&self, folder: &str) {
+        let name = format!("a{}", self.applications.borrow().len());
+        self.applications.borrow_mut().push((name, folder.into()));
+        self.sync();
+    }
+
+    pub(super) fn add(&self, folder: &str, values: &str) {
+        self.commit(folder, values);
+        self.deploy(folder);
+    }
+
+    fn sync(&self) {
+        for (name, folder) in &*self.applications.borrow() {
+            let values = self.values(folder);
+            let image =
+                format!("{}:{}", folder.split('/').next().unwrap(), values.split_whitespace().nth(1).unwrap_or("none"));
+            let source = json!({"repoURL": URL, "targetRevision": "main", "path": folder});
+            let application = json!({
+                "metadata": {"namespace": "argocd", "name": name, "uid": name},
+                "spec": {"source": source, "destination": {"name": "in-cluster"}, "syncPolicy": {"automated": {}}},
+                "status": {
+                    "sync": {"status": "Synced", "revision": self.head(), "comparedTo": {"source": source}},
+                    "health": {"status": "Healthy"},
+                    "summary": {"images": [image]},
+                },
+            });
+            self.cluster.0.put("Application", application);
+        }
+    }
+
+    fn reconcile(&self) {
+        let revision = || self.project.store().engine().revision();
+        let has_rested = (0..50).any(|_| {
+            let before = revision();
+            self.turn.borrow_mut()();
+            revision() == before
+        });
+        assert!(has_rested, "the controllers keep writing");
+    }
+
+    /// Lets four polls pass, which take two minutes.
+    pub(super) fn wait(&self) {
+        (0..4).for_each(|_| ready(self.pause(Duration::ZERO)));
+    }
+
+    pub(super) fn plan(&self, file: &str, options: fn(&mut SetupRequest)) -> Result<SetupPlan, ProjectError> {
+        let mut request = SetupRequest::new(file, self.git.clone(), self.cluster.clone());
+        options(&mut request);
+        ready(self.project.plan_setup(&request, self))
+    }
+
+    /// Returns all that the admin reads.
+    pub(super) fn set_up(&self, prod: &str, options: fn(&mut SetupRequest)) -> String {
+        let mut plan = self.plan(&file(prod), options).unwrap();
+        plan.allow_loosening();
+        let result = ready(self.project.set_up(&plan, self)).unwrap();
+        self.wait();
+        [plan.notes, plan.summary, result].concat().join("\n")
+    }
+
+    pub(super) fn status(&self) -> String {
+        let table = ready(self.project.versions()).unwrap().unwrap();
+        let rows = table.rows.iter().map(|row| {
+            let cells = row.cells.iter().map(|cell| cell.as_ref().map_or("-".into(), ToString::to_string));
+            format!("{} | {} |", row.name, cells.collect::<Vec<_>>().join(" | "))
+        });
+        rows.chain(table.notes.iter().map(|note| format!("{}: {}", note.subject(), note.text)))
+            .collect::<Vec<_>>()
+            .join("\n")
+    }
+
+    pub(super) fn all<K: Object>(&self) -> Vec<Value> {
+        self.project.store().collection::<K>().list(None).items.iter().map(|object| object.json().clone()).collect()
+    }
+}
+
+impl SetupHost for Team<'_> {
+    async fn apply(&self, object: &Value) -> Result<(), PushesError> {
+        let kind = object["kind"].as_str().unwrap();
+        let [namespace, name] = ["namespace", "name"].map(|key| object["metadata"][key].as_str().unwrap_or_default());
+        macro_rules! collection {
+            ($($kind:ident)+) => { [$(self.project.store().collection::<$kind>()),+].into_iter().find(|it| *it.resource().kind == *kind) };
+        }
+        let Some(collection) = collection!(Namespace Secret Landscape VectorTemplate VectorPromotionConfig Stage DeploymentTarget StagePolicy)
+        else {
+            self.rbac.borrow_mut().insert(format!("{kind} {name}"));
+            return Ok(());
+        };
+        let changed = |stored: &Document| {
+            let mut json = stored.json().clone();
+            json_patch::merge(&mut json, object);
+            if kind == "DeploymentTarget" {
+                json["spec"] = object["spec"].clone();
+            }
+            Ok::<_, EngineError>(json)
+        };
+        if collection.create(object.clone(), Scope::Whole).is_err() {
+            collection
+                .update(namespace, name, &Precondition { uid: None, resource_version: None }, Scope::Whole, changed)
+                .unwrap();
+        }
+        self.reconcile();
+        Ok(())
+    }
+
+    async fn author(&self) -> Result<Author, PushesError> {
+        Ok(Author::new("admin", Vec::new()))
+    }
+
+    async fn pause(&self, _: Duration) {
+        self.clock.advance(SignedDuration::from_secs(30));
+        self.sync();
+        self.reconcile();
+    }
+}
+
+impl TeardownHost for Team<'_> {
+    async fn delete_rbac(&self, kind: &str, _: Option<&str>, name: &str) -> Result<(), PushesError> {
+        self.rbac.borrow_mut().remove(&format!("{kind} {name}"));
+        Ok(())
+    }
+}
