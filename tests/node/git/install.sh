@@ -14,4 +14,5 @@ cp -R "$files"/. .
 image=$KONFIDENCE_IMAGE:git-$RANDOM
 node-image push "$image" /konfidence-controllers ./* "$(readlink "$KONFIDENCE_NODE/built/konfidence")-controllers"
 konfidence install --git "${options[@]}" --image "$image" --yes \
-    --set replicas=1 --set 'registries.ports={443,3443}'
+    --set replicas=1 --set 'registries.ports={443,3443}' --set domains.git.autoJoin=true \
+    --set domains.policy.servers.main=http://10.99.0.1:9090

@@ -34,7 +34,7 @@ pub(crate) fn programs() -> (Programs, PathBuf) {
     (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47, V53, V55
+/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47, V53, V55, V57, V59, V61, V64
 #[test]
 #[ignore = "runs on a node"]
 fn teams_promote_through_their_repositories() {
@@ -43,6 +43,12 @@ fn teams_promote_through_their_repositories() {
     let _argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
     run(&format!("tests/node/git/host.sh {}; tests/node/git/second-cluster.sh server flux argocd", gitea.display()));
     run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES --no-registry");
+    crate::rollouts::start_prometheus();
+    thread::scope(|scope| {
+        for applier in ["argocd", "flux"] {
+            scope.spawn(move || run(&format!("tests/node/git/one-file.sh {applier}-file {applier}")));
+        }
+    });
     whole_repositories_are_promoted_across_clusters();
     // These steps change the installation, so no other project runs beside them.
     let steps = "persons_request:cart layout:separate persons_request:web layout:combined without_controllers";
