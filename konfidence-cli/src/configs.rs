@@ -124,9 +124,10 @@ impl ConfigArgs {
 
     fn hinted(&self, failure: Failure) -> Failure {
         match failure {
-            Failure::NotFound(why) if self.app.to.is_none() => {
-                Failure::NotFound(format!("{why}; for a stage, write stage/{}", self.config))
-            }
+            Failure::NotFound(why) if self.app.to.is_none() => Failure::NotFound(format!(
+                "{why}; for a stage, write stage/{}, and for an app add --to STAGE",
+                self.config
+            )),
             other => other,
         }
     }

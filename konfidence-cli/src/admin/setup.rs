@@ -101,6 +101,12 @@ impl Setup {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         if let Some(apps) = git::apps::in_file(&self.file.with_file_name(FILE))? {
+            if !self.file.ends_with(FILE) && !self.file.ends_with(SETUP_FILE) {
+                return Err(Failure::Usage(format!(
+                    "a project in git is set up from {FILE}, and not from {}",
+                    self.file.display()
+                )));
+            }
             return Box::pin(self.run_for_apps(&apps)).await;
         }
         if let Some(project) = git::project_in(&self.file.with_file_name(FILE))? {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use konfidence_sdk::git::project::internal::flow_of;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::project::versions::internal::vectors_with;
 
 use crate::cluster::Cluster;
@@ -38,7 +39,7 @@ impl AppArgs {
     }
 }
 
-/// Returns the vector in which `app` has had `version`, in `stage` or else in any. Any other text is returned as it is.
+/// Returns the vector in which `app` has had `version`, in `stage` or else in any. An app with one component takes any version.
 pub(crate) async fn vector_of(
     cluster: &Cluster,
     app: &str,
@@ -52,5 +53,19 @@ pub(crate) async fn vector_of(
         let choices = Vec::from_iter(vectors).join(" or ");
         return Err(Failure::Usage(format!("{app} has had {version} with different other versions: write {choices}")));
     }
-    Ok(vectors.pop_first().unwrap_or(version.into()))
+    if let Some(vector) = vectors.pop_first() {
+        return Ok(vector);
+    }
+    let present =
+        stages.iter().filter(|(name, _)| name.name == app).find_map(|(_, stage)| Versions::in_name(&stage.spec.vector));
+    let present = present.ok_or_else(|| {
+        Failure::NotFound(format!("project {} has no app {app}: see `konfidence status`", cluster.namespace))
+    })?;
+    match present.iter().collect::<Vec<_>>()[..] {
+        _ if version.contains('=') || version.starts_with("git-0") => Ok(version.into()),
+        [(component, _)] => Ok(format!("git//versions:{component}={version}")),
+        _ => Err(Failure::Usage(format!(
+            "{app} has not had {version}, and has several components: name all, as in git//versions:NAME=TAG,NAME=TAG"
+        ))),
+    }
 }

@@ -3,6 +3,7 @@
 use clap::Args;
 use konfidence_sdk::clock::after;
 use konfidence_sdk::policy::{GateKind, freeze_environment};
+use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::store::Key;
 use konfidence_types::policy::{ENFORCED, PolicyTarget, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
@@ -60,6 +61,11 @@ impl Freeze {
         );
         if let Some(target) = target(&cluster, &self.place).await? {
             let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await?;
+            for (name, stage) in cluster.policies().stages(&cluster.namespace).await? {
+                if target.covers(&name.landscape, &name.name) && is_read_only(&stage) {
+                    complain(format!("warning: another updater writes {name}, and a freeze does not stop that one"));
+                }
+            }
             for it in cluster.policies().overview(&cluster.namespace).await? {
                 if target.covers(&it.stage.landscape, &it.stage.name)
                     && it.rollout.is_some_and(|it| it.traffic > 0 && !it.is_watched)

@@ -60,8 +60,13 @@ impl Subject {
         let is_app = stages.iter().any(|(own, stage)| {
             own.name == *name && LandscapeStage::new(&own.landscape, stage.clone()).app().is_some()
         });
+        let is_landscape = stages.iter().any(|(own, _)| own.landscape == *name);
         match &stages.into_iter().map(|(stage, _)| stage).filter(|stage| stage.name == *name).collect::<Vec<_>>()[..] {
             [stage] => Ok(stage.clone()),
+            [] if is_landscape => Err(Failure::NotFound(format!(
+                "stage {name} does not exist in project {project}, but a landscape of that name does: write `APP --to {name}`, \
+                 or landscape/{name} to freeze all of it"
+            ))),
             [] => Err(Failure::NotFound(format!(
                 "stage {name} does not exist in project {project}: check its name, and name the project with -n"
             ))),

@@ -11,6 +11,8 @@ options=(--registry "$REGISTRY" --ca-file "$REGISTRY_CA")
 cd "$(mktemp -d -p "$KONFIDENCE_NODE")"
 # A copy, because node-image hard-links the files and then overwrites libc with the one that the controllers need.
 cp -R "$files"/. .
+# The real image has all time zones.
+install -D {/,}usr/share/zoneinfo/Europe/Berlin
 image=$KONFIDENCE_IMAGE:git-$RANDOM
 node-image push "$image" /konfidence-controllers ./* "$(readlink "$KONFIDENCE_NODE/built/konfidence")-controllers"
 konfidence install --git "${options[@]}" --image "$image" --yes \

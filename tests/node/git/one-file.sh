@@ -58,6 +58,7 @@ repository "$project"
 trap '[ $? = 0 ] || konfidence status -n "$project"' EXIT
 mkdir -p chart/templates
 echo '{apiVersion: v2, name: app, version: 1.0.0}' >chart/Chart.yaml
+echo '{}' >chart/values.yaml
 manifests '{{ .Values.image.repository }}:{{ .Values.image.tag }}' 600 | sed 's/web/"{{ .Values.name }}"/g' >chart/templates/all.yaml
 for stage in "${stages[@]}"; do namespace "$stage"; done
 add_app cart

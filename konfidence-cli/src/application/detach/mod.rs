@@ -87,6 +87,11 @@ impl Detach {
             if !self.dry_run {
                 place.hub.in_project(async |project| project.detach_from_git(&Key::new(namespace, name)).await).await?;
             }
+            if self.stage.landscape.is_some() {
+                crate::format::complain(
+                    "note: `setup` and --auto-join add an app again, unless konfidence.yaml has it in `except`",
+                );
+            }
             let note = "git, any open pull request and the pods stay as they are";
             let data =
                 json!({"stage": name, "namespace": namespace, "notes": [note], "steps": [], "detached": !self.dry_run});

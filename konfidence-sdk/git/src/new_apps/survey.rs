@@ -8,9 +8,10 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GitAccess;
 use konfidence_types::{Stage, VectorPromotionConfig};
+use kube::ResourceExt;
 
 use crate::project::apps::joining::Circumstances;
-use crate::project::apps::{Apps, Search, SetupRecord, recorded};
+use crate::project::apps::{AUTO_JOIN, Apps, Search, SetupRecord, recorded};
 use crate::{GitReleases, access};
 
 /// What a survey depends on in our own cluster. Its result counts only while this stays the same.
@@ -86,6 +87,9 @@ pub(super) async fn run(
             expansion.joining(&Circumstances { changes: &changes, recorded: &recorded, allowed, overlaps: &overlaps });
         let objects = joining.into_iter().map(|stage| serde_json::from_value(expansion.objects_of(stage).into()));
         survey.joining = objects.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+        for (_, _, config) in &mut survey.joining {
+            config.labels_mut().insert(AUTO_JOIN.into(), "true".into());
+        }
         survey.waiting = waiting;
     }
     survey.waiting.extend(expansion.newly_left_out(&recorded, record));

@@ -1,6 +1,6 @@
 //! The set-up of a project with apps. It commits nothing, because each Stage adopts what git has (V34).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -8,12 +8,12 @@ use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::stages::recorded_namespace;
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::{Landscape, Stage, VectorPromotionConfig};
+use konfidence_types::{Landscape, Stage, VectorPromotionConfig, annotation};
 use kube::ResourceExt;
 use serde_json::Value;
 
-use super::{Patience, SetupHost};
-use crate::git::project::internal::{Changes, Expansion, GIT_SETUP, flow_of, recorded};
+use super::{Patience, SetupHost, edit};
+use crate::git::project::internal::{AUTO_JOIN, Changes, Expansion, GIT_SETUP, flow_of, recorded};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
@@ -111,7 +111,16 @@ impl Entry<'_> {
             let why = format!("the Landscape {} is not ready: check that the controllers run", stage.landscape);
             host.pause(patience.spend(why)?).await;
         }
+        let configs = self.store.list_live(&Query::<VectorPromotionConfig>::within(self.project)).await?.items;
+        let joined: BTreeSet<_> = configs
+            .iter()
+            .filter(|config| config.labels().contains_key(AUTO_JOIN))
+            .map(|config| config.name_any())
+            .collect();
         let applying = stream::iter(stages).map(async |stage| {
+            if joined.contains(&flow_of(stage.key.name(), &stage.landscape)) {
+                Box::pin(self.update_joined(stage)).await?;
+            }
             for object in &stage.objects {
                 host.apply(object).await?;
             }
@@ -128,6 +137,21 @@ impl Entry<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Updates the objects of an app that has joined by itself. An apply would not remove a field that the controllers have set.
+    async fn update_joined(&self, stage: &PlannedStage) -> Result<(), PushesError> {
+        let (target, _, config): (DeploymentTarget, Value, VectorPromotionConfig) =
+            serde_json::from_value(stage.objects.clone().into())
+                .map_err(|error| PushesError::Invalid(error.to_string()))?;
+        edit(&self.store, &Key::of(&target), |stored| stored.spec.git.clone_from(&target.spec.git)).await?;
+        let follow_source = |stored: &mut VectorPromotionConfig| {
+            stored.spec.source = config.spec.source.clone();
+            stored.spec.require_approval = config.spec.require_approval;
+            stored.annotations_mut().remove(annotation::REQUIRE_SOURCE_ACTIVE);
+            stored.annotations_mut().extend(config.annotations().clone());
+        };
+        Ok(edit(&self.store, &Key::of(&config), follow_source).await?)
     }
 
     /// Returns the targets of all projects, or only those in the namespaces of `landscapes` if the user may read no others.

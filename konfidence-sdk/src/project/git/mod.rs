@@ -23,7 +23,7 @@ use super::entry::Entry;
 use super::pushes::PushesError;
 use super::{Project, ProjectError, ReleaseStore, existing};
 use crate::git::project::{Choices, TEMPLATE};
-use crate::store::{Key, Patch, Precondition, Query, StoreError};
+use crate::store::{Key, Object, ObjectStore, Patch, Precondition, Query, StoreError};
 
 /// Time between two looks at what a controller has to write, and the number of looks, which is a minute's.
 const PACE: Duration = Duration::from_millis(200);
@@ -83,6 +83,17 @@ impl Entry<'_> {
             }
         }
     }
+}
+
+/// Changes an object if it exists, and repeats that after a conflict.
+async fn edit<K: Object>(store: &impl ObjectStore<K>, key: &Key<K>, change: impl Fn(&mut K)) -> Result<(), StoreError> {
+    while let Some(stored) = store.get_live(key).await? {
+        match store.patch(key, &Patch::edit(&*stored, &change)).await {
+            Err(StoreError::Conflict { .. }) => {}
+            written => return written.map(drop),
+        }
+    }
+    Ok(())
 }
 
 /// Returns the latest vector of a template that is ready.

@@ -11,14 +11,14 @@ use konfidence_types::policy::StagePolicy;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate, label};
 use kube::ResourceExt;
 
-use super::SetupHost;
+use super::{SetupHost, edit};
 use crate::git::Git;
 use crate::git::project::TEMPLATE;
 use crate::git::project::internal::{AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, refresh_role};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::store::{Key, Namespace, Object, ObjectStore, Patch, Precondition, Query, StoreError};
+use crate::store::{Key, Namespace, Object, ObjectStore, Precondition, Query, StoreError};
 
 /// What [`Project::tear_down`] needs of the program that runs it.
 #[allow(async_fn_in_trait, reason = "the entry is generic, so its future is `Send` if those of the host are")]
@@ -179,14 +179,7 @@ impl Entry<'_> {
     }
 
     async fn edit_namespace(&self, change: fn(&mut Namespace)) -> Result<(), StoreError> {
-        let key = Key::<Namespace>::cluster(self.project);
-        while let Some(stored) = self.store.get_live(&key).await? {
-            match self.store.patch(&key, &Patch::edit(&*stored, change)).await {
-                Err(StoreError::Conflict { .. }) => {}
-                written => return written.map(drop),
-            }
-        }
-        Ok(())
+        edit(&self.store, &Key::cluster(self.project), change).await
     }
 
     /// Removes an app from a stage. Its Stage goes first, so that the controllers open no further pull request.

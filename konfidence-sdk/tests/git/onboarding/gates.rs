@@ -34,6 +34,7 @@ fn v61_v63_a_mistake_has_its_field_and_its_line() {
     story(|team| {
         for (right, wrong, field, line) in [
             ("approvals: 2", "approvals: 0", "prod.approvals", 5),
+            ("1h", "", "prod.soak", 5),
             ("1h", "1 hour", "prod.soak", 5),
             ("MON-THU", "MON-THU *", "prod.window.schedule", 5),
             ("* * MON-THU", "30 2 *", "prod.window.schedule", 5),
@@ -62,6 +63,7 @@ fn v62_a_gate_is_loosened_only_with_consent() {
             ("approvals: 2", "approvals: 3", false),
             ("approvals: 2", "approvals: 1", true),
             ("approvals: 2,", "", true),
+            ("approvals: 2", "approvals: 2, approval: false", true),
             ("1h", "2h", false),
             ("1h", "59m", true),
             ("7h", "6h", false),
@@ -79,6 +81,12 @@ fn v62_a_gate_is_loosened_only_with_consent() {
                 has(&ready(team.project.set_up(&plan, team)).unwrap_err().to_string(), "--allow-loosening");
             }
         }
+        team.commit("cart/dev", "{}");
+        has(
+            &team.plan(&file(ALL), |_| ()).unwrap().loosened_gates()[0],
+            "prod no longer waits until a version has run in dev",
+        );
+        team.commit("cart/dev", "tag: v1");
         let outdated = team.plan(&file(&ALL.replace("1h", "2h")), |_| ()).unwrap();
         team.set_up(&ALL.replace("1h", "3h"), |_| ());
         has(&ready(team.project.set_up(&outdated, team)).unwrap_err().to_string(), "has changed meanwhile");

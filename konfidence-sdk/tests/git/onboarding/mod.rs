@@ -49,6 +49,18 @@ fn v59_a_new_app_joins_behind_the_gates_without_a_commit() {
             team.wait();
         }
         assert_eq!(team.status(), "cart | v1 | v1 |\npay | v2 | v2 |");
+
+        // A later set-up can remove what the controllers have written.
+        team.commit("pay/prod", MARKED);
+        team.set_up("approval: false", |_| ());
+        assert_eq!(
+            team.plan(&file("approval: false"), |_| ()).unwrap().findings.into_iter().find_map(Result::err),
+            None
+        );
+        assert_eq!(
+            team.all::<VectorPromotionConfig>()[3]["spec"]["source"],
+            json!({"kind": "VectorTemplate", "name": "git"})
+        );
     });
 }
 

@@ -52,6 +52,8 @@ pub(super) struct Team<'a> {
     pub(super) git: Arc<MemoryGit>,
     /// The kind and the name of each role and binding.
     pub(super) rbac: RefCell<BTreeSet<String>>,
+    /// The targets that the admin has created. An apply removes fields only from those.
+    own_targets: RefCell<BTreeSet<String>>,
     clock: Arc<ManualClock>,
     cluster: Arc<OneCluster>,
     /// The name of each Application, and the `APP/STAGE` that it applies.
@@ -93,8 +95,8 @@ pub(super) fn story(action: fn(&Team<'_>)) {
         ready(landscapes.run_until_idle()).unwrap();
     };
     let project = Project::open(store.clone(), "shop").with_clock(clock.clone());
-    let (rbac, applications) = Default::default();
-    let team = Team { project, git, rbac, clock, cluster, applications, turn: RefCell::new(&mut turn) };
+    let (rbac, own_targets, applications) = Default::default();
+    let team = Team { project, git, rbac, own_targets, clock, cluster, applications, turn: RefCell::new(&mut turn) };
     ready(team.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "konfidence-system"}})))
         .unwrap();
     team.add("cart/dev", "tag: v1");
@@ -207,7 +209,7 @@ impl SetupHost for Team<'_> {
         let changed = |stored: &Document| {
             let mut json = stored.json().clone();
             json_patch::merge(&mut json, object);
-            if kind == "DeploymentTarget" {
+            if kind == "DeploymentTarget" && self.own_targets.borrow().contains(&format!("{namespace}/{name}")) {
                 json["spec"] = object["spec"].clone();
             }
             Ok::<_, EngineError>(json)
@@ -216,6 +218,8 @@ impl SetupHost for Team<'_> {
             collection
                 .update(namespace, name, &Precondition { uid: None, resource_version: None }, Scope::Whole, changed)
                 .unwrap();
+        } else {
+            self.own_targets.borrow_mut().insert(format!("{namespace}/{name}"));
         }
         self.reconcile();
         Ok(())

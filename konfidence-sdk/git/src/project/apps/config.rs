@@ -52,16 +52,24 @@ stage_entry!(AppsStage {
     #[schemars(with = "Names")]
     cluster: Vec<String>,
     /// The number of different people who have to approve a version.
+    #[serde(default, deserialize_with = "read_present")]
     approvals: Option<i32>,
     /// How long a version has to run in the source stage before it enters this one, such as `1h`.
     #[schemars(with = "Option<String>")]
+    #[serde(default, deserialize_with = "read_present")]
     soak: Option<GoDuration>,
     /// The recurring period in which versions may enter.
+    #[serde(default, deserialize_with = "read_present")]
     window: Option<WindowEntry>,
     /// The checks that a version has to pass here before it becomes active.
     #[serde(default)]
     checks: Vec<CheckEntry>,
 } approval: "Whether a person approves each version. Absent: yes, unless a person merges its pull request.");
+
+/// Refuses a gate whose value was left empty, which would otherwise mean no gate.
+fn read_present<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(from).map(Some)
+}
 
 /// A checked `konfidence.yaml` with `apps`.
 pub struct Apps {

@@ -21,7 +21,8 @@ const MAX_NAMESPACES: usize = 64;
 /// On a project's namespace, which only an admin may write: the choices of its last set-up.
 pub const GIT_SETUP: Extension<SetupRecord> = Extension::new("konfidence.cloud/git-setup");
 
-/// The label of the namespaces in which admission lets the controllers create the objects of new apps.
+/// The label of the namespaces in which admission lets the controllers create the objects of new apps, and of the configs that
+/// they have created.
 pub const AUTO_JOIN: &str = "konfidence.cloud/auto-join";
 
 /// The choices of an admin that the controllers and the next set-up follow.

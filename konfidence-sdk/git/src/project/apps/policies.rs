@@ -1,15 +1,18 @@
 //! How the gates of the file differ from the project's policies, and which of those changes loosen a gate (V62).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk_base::list;
-use konfidence_types::GoDuration;
+use konfidence_types::git::GitTarget;
 use konfidence_types::policy::{Check, Gate, Rollout, StagePolicy, StagePolicySpec};
+use konfidence_types::{Conditions, GoDuration};
 use kube::ResourceExt;
 
 use super::{Expansion, Recorded};
 use crate::access::is_read_only;
 use crate::load::source::named_by;
+use crate::project::stages::rules_of;
 
 /// The label of the policies that the set-up writes. It changes no other policy.
 pub const FROM_FILE: &str = "konfidence.cloud/from-file";
@@ -121,6 +124,16 @@ impl<'a> Rule<'a> {
     }
 }
 
+/// Returns what a flow can wait for, each with whether that of `target` does.
+fn flow_rules(target: &GitTarget) -> [(&'static str, bool); 3] {
+    let rules = rules_of(target);
+    [
+        ("an approval", rules.require_approval),
+        ("a merge by a person", target.pull_request && !target.auto_merge),
+        ("a running pod", rules.require_running_pod),
+    ]
+}
+
 impl GateChanges {
     fn add(&mut self, name: String, before: Option<&StagePolicySpec>, after: Option<&StagePolicySpec>) {
         let Some(mut meanwhile) = after.or(before).cloned() else { return };
@@ -168,6 +181,9 @@ impl Expansion<'_> {
         let in_force = live.iter().filter(|policy| !policy.spec.lifted);
         let (mut own, written): (Vec<_>, Vec<_>) = in_force.partition(|policy| policy.labels().contains_key(FROM_FILE));
         let mut changes = GateChanges::default();
+        // Scripts change these keys with `--yes` alone, and have to keep working until their file has gates.
+        let has_gates = !own.is_empty() || self.apps.environments.iter().any(|stage| stage.policy.is_some());
+        *(if has_gates { &mut changes.loosened } else { &mut changes.warnings }) = self.loosened_flows(recorded);
         for stage in &self.apps.environments {
             let name = policy_of(&stage.name);
             if stage.policy.is_some() && written.iter().any(|policy| policy.name_any() == name) {
@@ -187,6 +203,14 @@ impl Expansion<'_> {
                 ));
             }
             let before = own.iter().position(|policy| policy.name_any() == name).map(|position| own.remove(position));
+            let ready = before
+                .filter(|policy| Some(&policy.spec) == stage.policy.as_ref())
+                .and_then(|policy| policy.condition("Ready"));
+            if let Some(invalid) = ready.filter(|ready| ready.reason == "InvalidPolicy") {
+                changes
+                    .warnings
+                    .push(format!("{} takes no version until this is corrected: {}", stage.name, invalid.message));
+            }
             changes.add(name, before.map(|policy| &policy.spec), stage.policy.as_ref());
         }
         // The Stages of a stage that has left the file keep their gates until they are removed.
@@ -214,6 +238,27 @@ impl Expansion<'_> {
             }
         }
         Ok(changes)
+    }
+
+    /// Returns a sentence about each stage that no longer waits for a person, or for its present source.
+    fn loosened_flows(&self, recorded: &Recorded) -> Vec<String> {
+        let mut sentences = BTreeSet::new();
+        for stages in self.stages.chunk_by(|one, other| one.app == other.app) {
+            let source_of =
+                |name: &&str| named_by(&stages.iter().find(|stage| stage.environment.name == *name)?.target);
+            for stage in stages.iter().filter(|stage| !is_read_only(&stage.target)) {
+                let Some(stored) = recorded.get(&stage.to_string()) else { continue };
+                let Some(source) = named_by(stored) else { continue };
+                let name = &stage.environment.name;
+                if std::iter::successors(named_by(&stage.target), source_of).all(|earlier| earlier != source) {
+                    sentences.insert(format!("{name} no longer waits until a version has run in {source}"));
+                }
+                for ((rule, held), (_, holds)) in flow_rules(stored).into_iter().zip(flow_rules(&stage.target)) {
+                    sentences.extend((held && !holds).then(|| format!("{name} no longer waits for {rule}")));
+                }
+            }
+        }
+        sentences.into_iter().collect()
     }
 
     /// Returns a sentence if `policy` names a stage or an app that the files do not have.

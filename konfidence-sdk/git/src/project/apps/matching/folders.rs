@@ -109,7 +109,7 @@ impl Folders {
             let mut above = path.match_indices('/').map(|(end, _)| &path[..end]);
             match above.find(|above| above.len() > folder.len() && self.kustomizations.contains_key(*above)) {
                 Some(subfolder) if built.insert(subfolder) => {
-                    files.extend(self.kustomized(subfolder).unwrap_or_default())
+                    files.extend(self.kustomized(subfolder).unwrap_or_default());
                 }
                 Some(_) => {}
                 None => files.push(path.clone()),

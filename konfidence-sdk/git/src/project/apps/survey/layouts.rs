@@ -125,7 +125,16 @@ fn pattern_of(templates: &[Template<'_>], history: &History) -> String {
         *index < last || move_together(commits.values()) != Some(true)
     });
     let changed: Vec<_> = templates.iter().copied().filter(|template| !template.commits(history).is_empty()).collect();
+    // The only folder in `apps/` is the first of several, and the pattern should cover those that follow.
+    let is_first_app = |index: usize| {
+        let parts: Vec<_> = templates[0].path.split('/').collect();
+        (1..last).contains(&index)
+            && parts[index - 1] == "apps"
+            && !["overlays", "envs"].contains(&parts[index])
+            && !parts[index].contains('{')
+    };
     let parts = (0..=last).map(|index| match app {
+        None if is_first_app(index) => APP.into(),
         Some(app) if app == index => merge(&column(templates, index), APP),
         _ if index == last && changed.len() > 1 => merge(&column(&changed, index), "*"),
         _ => merge(&column(templates, index), "*"),

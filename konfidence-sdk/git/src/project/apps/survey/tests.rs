@@ -68,6 +68,7 @@ fn v65_the_first_layout_is_the_one_that_the_team_uses() {
         ("red blue", "cart web", ("STAGE/APP.yaml", TAG), "{stage}/{app}.yaml red,blue 2"),
         ("dev unnamed", "cart web", ("APP/values-STAGE.yaml", TAG), "{app}/values-{stage}.yaml dev,prod 2"),
         ("dev unnamed", "cart web", ("apps/APP-STAGE.yaml", TAG), "apps/{app}-{stage}.yaml dev,prod 2"),
+        ("dev prod", "web", ("apps/APP/values-STAGE.yaml", TAG), "apps/{app}/values-{stage}.yaml dev,prod 1"),
         ("dev prod", "web", ("chart/values.STAGE.yaml", TAG), "chart/values.{stage}.yaml dev,prod 1"),
         ("dev prod", "cart web", ("STAGE/kustomization.yaml", images), "{stage}/kustomization.yaml dev,prod 2"),
         ("dev prod", "CART WEB", ("STAGE.yaml", "APP_TAG: 1.NUMBER.0"), "{stage}.yaml dev,prod 2"),
