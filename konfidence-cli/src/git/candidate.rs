@@ -1,12 +1,17 @@
 //! A promotion that a user names by its app and its stage, and its review as text (V41, V43).
 
+use std::path::Path;
+
 use clap::Args;
+use konfidence_sdk::git::project::internal::configuration_lines;
 use konfidence_sdk::project::ProjectError;
 use konfidence_sdk::project::versions::Review;
+use konfidence_sdk::project::versions::internal::with_version;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::{quote, wrapped};
+use crate::input::git::git;
 use crate::name;
 
 // No doc comment: clap would take it for the description of the command.
@@ -34,13 +39,15 @@ impl CandidateArgs {
 
     /// Like [`find`](Self::find), but fails with the review unless the version names all that it changes.
     pub(crate) async fn exactly(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
-        let fitting = self.fitting(cluster, app, false).await?;
-        let Some(newest) = fitting.first() else { return Ok(None) };
-        let mut named =
-            fitting.iter().filter(|review| self.version.as_ref().is_some_and(|version| review.is_named_by(version)));
-        if let Some(first) = named.next().filter(|first| named.all(|other| other.vector == first.vector)) {
-            return Ok(Some(first.clone()));
+        if let (Some(stage), Some(version)) = (&self.to, &self.version) {
+            match cluster.in_project(async |project| project.candidate(app, stage, version).await).await {
+                Ok(review) => return Ok(Some(review)),
+                Err(error @ ProjectError::Store(_)) => return Err(error.into()),
+                // The lines below say what waits instead.
+                Err(_) => {}
+            }
         }
+        let Some(newest) = &self.find(cluster, app).await? else { return Ok(None) };
         lines(newest).iter().flat_map(|line| line.lines()).for_each(quote);
         Err(Failure::Refused(format!(
             "nothing was approved; to approve exactly this, run `{}`",
@@ -76,12 +83,7 @@ impl CandidateArgs {
         let newest =
             all.first().ok_or_else(|| missing(format!("no version of {app} waits for {stage}")))?.title.clone();
         let Some(version) = &self.version else { return Ok(all) };
-        let is_exact = all.iter().any(|review| review.version == *version);
-        all.retain(|review| {
-            let mut versions = review.changes.iter().flatten().flat_map(|change| &change.to).chain([&review.version]);
-            review.version == *version
-                || (!is_exact && versions.any(|own| own.split('@').next() == version.split('@').next()))
-        });
+        let all = with_version(all, version);
         if all.is_empty() {
             return Err(missing(format!("{app} {version} does not wait for {stage}, but {newest} does")));
         }
@@ -111,5 +113,18 @@ pub(crate) fn lines(review: &Review) -> Vec<String> {
         );
     }
     lines.extend(review.not_examined.iter().map(|text| format!("not examined: {text}")));
-    lines.iter().map(|line| wrapped(line)).collect()
+    let configuration =
+        review.configuration.iter().flat_map(|list| configuration_lines(list, &review.stage, &read_in_checkout));
+    lines.iter().map(|line| wrapped(line)).chain(configuration).collect()
+}
+
+/// Reads a file of a commit, if the working folder is a checkout that has that commit.
+fn read_in_checkout(commit: &str, file: &str) -> Option<String> {
+    // The commit comes from the cluster, and must not become an option.
+    if !commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    let here = Path::new(".");
+    git(here, &["cat-file", "-e", commit]).ok()?;
+    Some(git(here, &["cat-file", "blob", &format!("{commit}:{file}")]).unwrap_or_default())
 }

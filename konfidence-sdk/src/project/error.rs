@@ -79,6 +79,30 @@ pub enum ProjectError {
         /// The Stage, as `LANDSCAPE/NAME`.
         stage: String,
     },
+    /// No such version of the app waits for the stage. It may have been released, rejected or superseded.
+    #[error("{app} {version} does not wait for {stage}")]
+    #[non_exhaustive]
+    NoCandidate {
+        /// The app.
+        app: String,
+        /// The Landscape.
+        stage: String,
+        /// The version that was asked for.
+        version: String,
+    },
+    /// The version waits, but its code is missing, or is that of an earlier review. Nothing was written.
+    #[error(
+        "{version} does not match the current review of {app} for {stage}: read the review again, and approve the version that it names"
+    )]
+    #[non_exhaustive]
+    ReviewChanged {
+        /// The app.
+        app: String,
+        /// The Landscape.
+        stage: String,
+        /// The version that was asked for.
+        version: String,
+    },
 }
 
 /// A failed request is [`ProjectError::Store`], whichever rule has sent it.
@@ -127,6 +151,8 @@ impl ProjectError {
             Self::UnknownLandscape { .. } => (RefusalClass::NotFound, "UnknownLandscape"),
             Self::ConsentRequired { undoes_hotfix: false, .. } => (RefusalClass::Refused, "FailedInSource"),
             Self::ConsentRequired { .. } | Self::OutdatedHotfix(_) => (RefusalClass::Refused, "HotfixAtStake"),
+            Self::NoCandidate { .. } => (RefusalClass::NotFound, "NoCandidate"),
+            Self::ReviewChanged { .. } => (RefusalClass::Refused, "Changed"),
             Self::ReadOnly { .. } => (RefusalClass::Refused, "ReadOnly"),
             Self::FeatureMissing { .. } => (RefusalClass::Refused, "FeatureMissing"),
             #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]

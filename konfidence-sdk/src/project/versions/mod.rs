@@ -1,9 +1,10 @@
 //! Which versions each stage has, what waits, and what that would change (V40 to V44).
 //!
 //! [`Project::versions`] returns the table that `konfidence status` and the console show for a project that is released through git.
-//! [`Project::candidates`] returns what waits for one app and stage. Approve one by its [`Review::promotion`].
+//! [`Project::candidates`] returns what waits for one app and stage. [`Project::approve_version`] approves one of those.
 //! [`Versions`] compares vectors of any form.
 
+mod candidates;
 mod cells;
 mod decisions;
 mod listing;
@@ -14,7 +15,8 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk_core::internal::marks::Abort;
-use konfidence_sdk_core::internal::marks::holds::{is_renewal, promoted_by};
+pub use konfidence_sdk_core::internal::marks::configuration::KeyChange;
+use konfidence_sdk_core::internal::marks::holds::promoted_by;
 pub use konfidence_sdk_core::internal::marks::ledger::Commit;
 pub use konfidence_sdk_core::internal::versions::{Change, Versions};
 use konfidence_types::{Stage, VectorPromotion, VectorTemplate};
@@ -25,8 +27,8 @@ pub use self::notes::Note;
 pub use self::table::{Row, VersionTable};
 use super::entry::Entry;
 use super::{Project, ProjectError, ReleaseStore};
+pub use crate::git::project::internal::{ChangedKey, Configuration, Review, Run};
 use crate::git::project::internal::{LandscapeStage, review};
-pub use crate::git::project::internal::{Review, Run};
 use crate::promotion::Phase;
 use crate::store::{Key, Query, StoreError};
 
@@ -34,6 +36,7 @@ use crate::store::{Key, Query, StoreError};
 pub mod internal {
     pub use konfidence_sdk_core::internal::versions::{abbreviated, tag};
 
+    pub use super::candidates::{reviews_of, with_version};
     pub use super::decisions::is_futile;
     pub use super::listing::Listing;
     pub use super::notes::summary;
@@ -50,6 +53,12 @@ pub mod internal {
         };
         let entries = konfidence_sdk_core::internal::marks::apps::InGit::of(stage).vectors;
         entries.into_iter().map(|entry| entry.vector).filter(has_version).collect()
+    }
+
+    /// Returns whether a Stage belongs to an app, which then has the same name.
+    pub fn is_of_app(stage: &konfidence_types::Stage) -> bool {
+        use konfidence_sdk_core::internal::marks::{Marked, apps};
+        stage.has(&apps::IN_GIT)
     }
 
     /// Returns whether another updater writes the versions of a Stage.
@@ -152,19 +161,7 @@ impl Entry<'_> {
         let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
         let mut waiting = self.store.list(&query).await?.items;
         waiting.retain(|promotion| is_wanted(promotion, target));
-        waiting.sort_by_cached_key(|promotion| {
-            let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
-            (
-                decisions::is_futile(promotion, source.map(|source| &*source.stage), &target.stage),
-                is_renewal(promotion),
-                std::cmp::Reverse(promotion.spec.sequence),
-            )
-        });
-        let now = self.promotions().clock().now();
-        let reviews = waiting.iter().map(|promotion| review(promotion, target, &others, None, now));
-        Ok(reviews
-            .filter(|review| name == app || review.changes.iter().flatten().any(|change| change.component == app))
-            .collect())
+        Ok(candidates::reviews_of(app, waiting, target, &others, self.promotions().clock().now()))
     }
 
     /// Returns the Stage of an app, or else the only Stage of a Landscape without apps.

@@ -152,10 +152,12 @@ pub(super) fn merge(notes: &mut Vec<Note>) {
         let is_same = later.stage == first.stage && later.text == first.text;
         if is_same {
             first.apps.append(&mut later.apps);
-            first.apps.dedup();
         }
         is_same
     });
+    for note in notes.iter_mut() {
+        note.apps.dedup();
+    }
     notes.sort_by(|one, other| (other.state, &one.apps).cmp(&(one.state, &other.apps)));
 }
 
