@@ -71,7 +71,7 @@ impl Decision {
         let (_, project, name) = self.subject();
         let (project, name) = (encode(project), encode(&name));
         match self {
-            Self::Promotion(flow, _) => format!("/p/{project}/flows/{}?dialog=approve&of={name}", encode(&flow.name)),
+            Self::Promotion(flow, _) => format!("{}?dialog=approve&of={name}", flow.page()),
             Self::Step(stage, ..) => format!("/p/{project}/stages/{stage}?dialog=continue"),
             Self::Open(_) => {
                 let dialog = if self.step() == "Promote" { "promote" } else { "approve" };

@@ -7,7 +7,7 @@
 //! | `main`, `arguments`, `development` | the start of the program, and of the console of `konfidence dev` |
 //! | `server` | the listener, and the way of each request |
 //! | `routes`, `pages` | JSON with its OpenAPI document, and HTML from the same values |
-//! | `inbox` | what a user can decide now |
+//! | `inbox`, `versions` | what a user can decide now, and the table of a project's apps |
 //! | `act` | an operation of the SDK, as the user |
 //! | `read` | one cache for all users, behind their rights |
 //! | `auth`, `metrics` | who asks, by a token or a session, and what they may do; health and metrics |
@@ -31,8 +31,11 @@ mod problem;
 mod read;
 mod routes;
 mod server;
+mod versions;
 
 pub use arguments::Arguments;
 pub use development::Development;
 #[doc(hidden)]
 pub use read::manifests::{difference, remarks};
+#[doc(hidden)]
+pub use routes::openapi::document as openapi_document;

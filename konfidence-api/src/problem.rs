@@ -65,10 +65,21 @@ impl Problem {
         Self::new(503, "unavailable", detail)
     }
 
+    /// Returns the answer while requests to the cluster fail. The cause is a dump of kube's error, so it goes to the log.
+    pub(crate) fn outage(cause: impl Display) -> Self {
+        tracing::warn!(%cause, "a request to the Kubernetes API server failed");
+        Self::unavailable(
+            "the Kubernetes API server is not available: try again in a few seconds, and see the log of konfidence-api if this lasts",
+        )
+    }
+
     pub(crate) fn of(refusal: &dyn Classified) -> Self {
         if let Some(StoreError::Invalid { fields, .. }) = refusal.store_error() {
             let errors = fields.iter().map(|it| FieldProblem { field: it.field.clone(), message: it.message.clone() });
             return Self { errors: errors.collect(), ..Self::new(422, "invalid", refusal) };
+        }
+        if let Some(StoreError::Unavailable { outage: true, .. }) = refusal.store_error() {
+            return Self::outage(refusal);
         }
         match refusal.class() {
             _ if refusal.code() == "Changed" => Self::new(412, "changed", refusal),

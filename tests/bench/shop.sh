@@ -30,18 +30,23 @@ git commit -qm begin
 commit() { sed -i "s/tag: '.*'/tag: '$2'/" "$1.yaml"; git commit -qam "$3"; }
 has_settled() {
     "$konfidence" status -n shop >./status
-    [ "$(grep -c 'konfidence approve' status)" = 3 ] && grep -q 'since commit' status && ! grep -q 'deploying\|unknown' status
+    [ "$(grep -c 'konfidence approve' status)" = 3 ] && grep -q 'since commit' status && grep -q 'configuration key' status &&
+        ! grep -q 'deploying\|unknown' status
 }
 prepare() {
     until grep -q '^console: ' ~/log; do kill -0 $$; sleep 1; done
     eval "$(grep -E '^  (cd|export) ' ~/log)"
     commit cart/dev 2.1.0 'cart: keep <b>coupons</b> after a login'
     commit web/dev 5.3.0 'web: a faster start page'
-    echo 'sharedBuffers: 2GB' >>postgres/dev.yaml
-    commit postgres/dev 17.2 'postgres: upgrade, and add memory'
+    commit postgres/dev 17.2 'postgres: upgrade to 17'
     commit search/dev 3.0.0-broken 'search: a new index'
     GIT_AUTHOR_NAME=ben commit ledger/prod 1.0.1 'ledger: round half to even'
     git push -q
+    # Konfidence commits too, so a push may have to be repeated.
+    until git pull -q --rebase && grep -q 17.2 postgres/staging.yaml; do kill -0 $$; sleep 1; done
+    echo 'sharedBuffers: 2GB' | tee -a postgres/{dev,test,staging}.yaml >/dev/null
+    git commit -qam 'postgres: add memory'
+    until git pull -q --rebase && git push -q; do kill -0 $$; sleep 1; done
     cd
     until has_settled; do kill -0 $$; sleep 5; done
     cat log

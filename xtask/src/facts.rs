@@ -20,6 +20,8 @@ pub(crate) struct Facts {
     pub(crate) specs: Vec<Value>,
     /// The table of permissions of each domain and of the process, as YAML.
     pub(crate) permissions: Files,
+    /// The OpenAPI description of the HTTP API, as JSON.
+    pub(crate) openapi: String,
     /// The names of the domains that the controllers can run.
     pub(crate) domains: Vec<String>,
     /// The name, the summary and the page of each rule of the impact.

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `cargo xtask crds [--check]` | writes `deploy/crds/` and the chart's copy from the types; with `--check` fails if they are stale |
 //! | `cargo xtask rbac [--check]` | writes `deploy/chart/permissions/` from the domains' tables; with `--check` fails if they are stale |
+//! | `cargo xtask openapi [--check]` | writes `docs/openapi/` from the API's routes; with `--check` fails if it is stale |
 //! | `cargo xtask manifests [--check]` | writes `deploy/manifests/` from the chart; with `--check` fails if they are stale |
 //! | `cargo xtask ablation [--check]` | finds the steps that show what each rule prevents, and writes `target/rule-ablation.md`; with `--check` only replays them |
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
@@ -51,6 +52,7 @@ mod generated;
 mod layering;
 mod manifests;
 mod mutants;
+mod openapi;
 mod packages;
 mod program;
 mod rbac;
@@ -98,6 +100,12 @@ enum Task {
     /// Render the chart to deploy/manifests
     Manifests {
         /// Write nothing; fail if a file is stale
+        #[arg(long)]
+        check: bool,
+    },
+    /// Write the description of the HTTP API to docs/openapi
+    Openapi {
+        /// Write nothing; fail if the file is stale
         #[arg(long)]
         check: bool,
     },
@@ -213,6 +221,7 @@ fn main() -> ExitCode {
     let done = match Arguments::parse().task {
         Task::Crds { check } => crds::run(&root, check),
         Task::Manifests { check } => manifests::run(&root, check),
+        Task::Openapi { check } => openapi::run(&root, check),
         Task::Rbac { check } => rbac::run(&root, check),
         Task::Ablation { check, release } => ablation::run(&root, check, release),
         Task::Mutants { files } => mutants::run(&root, &files),

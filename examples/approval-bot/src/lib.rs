@@ -1,31 +1,39 @@
-//! A third party's bot, which needs none of the SDK's default features. Its tests need no cluster.
+//! A bot that approves the releases against which nothing speaks. Its tests need neither a cluster nor a git server.
 
 #[cfg(test)]
 mod tests;
 
-use konfidence_sdk::Timestamp;
-use konfidence_sdk::jiff::tz::TimeZone;
+use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::{Project, ProjectError, ReleaseStore, Request};
 
-/// Approves the newest promotion to `stage`, from 9:00 to 17:00 UTC, and returns its vector. One with a warning is left to a person.
+/// Approves each version that waits for `stage` and has no warning, and returns their titles. The others are left to a person.
 ///
 /// # Errors
-/// Those of [`Project::status`] and [`Project::approve`].
-pub async fn approve_in_office_hours(
+/// Those of [`Project::versions`] and [`Project::approve_version`].
+pub async fn approve_harmless(
     project: &Project<impl ReleaseStore + Clone + 'static>,
     stage: &str,
-    now: Timestamp,
-) -> Result<Option<String>, ProjectError> {
-    let status = project.status().await?;
-    let newest = status.awaiting_approval().find(|(target, _)| target.name == stage);
-    let Some((_, promotion)) = newest.filter(|_| (9..17).contains(&now.to_zoned(TimeZone::UTC).hour())) else {
-        return Ok(None);
-    };
-    let request = Request::by("bot").reviewed(&promotion.vector);
-    match project.approve(&promotion.name, &request.clone().dry_run(true)).await {
-        Ok(rehearsed) if rehearsed.warnings.is_empty() => {}
-        Ok(_) | Err(ProjectError::ConsentRequired { .. }) => return Ok(None),
-        Err(error) => return Err(error),
+) -> Result<Vec<String>, ProjectError> {
+    let request = Request::by("bot").comment("The review has no warnings.");
+    let table = project.versions().await?.unwrap_or_default();
+    let mut approved = Vec::new();
+    for review in table.decisions.into_iter().filter(|review| review.stage == stage && is_harmless(review)) {
+        match project.approve_version(&review.app, stage, &review.version, &request).await {
+            Ok(_) => approved.push(review.title),
+            // Something has changed since the review was read, or needs a person's consent. The next run looks again.
+            Err(
+                ProjectError::ReviewChanged { .. }
+                | ProjectError::NoCandidate { .. }
+                | ProjectError::ConsentRequired { .. },
+            ) => {}
+            Err(error) => return Err(error),
+        }
     }
-    Ok(Some(project.approve(&promotion.name, &request).await?.promotion.spec.vector.clone()))
+    Ok(approved)
+}
+
+/// Missing configuration is a warning too, but only once it has been compared, so the bot waits for that.
+fn is_harmless(review: &Review) -> bool {
+    let is_compared = review.configuration.as_ref().is_some_and(|configuration| configuration.is_complete);
+    is_compared && review.warnings.is_empty()
 }

@@ -1,67 +1,55 @@
-//! The bot over a `MemoryStore`, with a clock that the test moves, and with a store that fails.
+//! The bot with the store and git in memory, and with a store that fails.
+
+mod shop;
 
 use std::sync::Arc;
 
 use futures::executor::block_on;
-use konfidence_sdk::SignedDuration;
-use konfidence_sdk::clock::{Clock, ManualClock};
-use konfidence_sdk::kernel::Runner;
 use konfidence_sdk::project::{Project, ProjectError, ProjectOverlay};
-use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::store::{MemoryStore, MockObjectStore, ObjectRef, StoreError};
-use konfidence_sdk::types::{SourceRef, TargetRef};
+use konfidence_sdk::store::{MockObjectStore, ObjectRef, StoreError};
 
-use super::approve_in_office_hours;
+use self::shop::Shop;
+use super::{approve_harmless, is_harmless};
 
-const MENU: &str = "registry.example/bakery//menu:1.4.0";
+#[test]
+fn a_version_is_approved_once_prod_has_its_configuration() {
+    let shop = Shop::new();
+    shop.commit("dev", "tag: v2\nqueue: orders");
+    assert!(block_on(approve_harmless(&shop.project, "prod")).unwrap().is_empty());
 
-/// Does what the controllers do on a cluster.
-fn reconcile(store: &MemoryStore, clock: &ManualClock) {
-    let promotions = Promotions::over(store.clone()).with_clock(Arc::new(clock.clone()));
-    block_on(Runner::new(&promotions, store.clone()).run_until_idle()).unwrap();
-}
-
-/// Returns a project in which a vector has waited for prod since 7:00.
-fn bakery() -> (Project<MemoryStore>, ManualClock) {
-    let clock = ManualClock::new("2027-03-01T07:00:00Z".parse().unwrap());
-    let builder = Project::builder("bakery")
-        .template("menu", "registry.example/bakery//menu", ["registry.example/bakery//bread:2.1.0"])
-        .landscape("eu", ["prod"])
-        .config_with_approval("to-prod", SourceRef::template("menu"), TargetRef::stage("eu", "prod"));
-    let store = MemoryStore::with_clock(Arc::new(clock.clone()));
-    let bakery = block_on(builder.create(store)).unwrap().with_clock(Arc::new(clock.clone()));
-    block_on(bakery.publish("menu", MENU)).unwrap();
-    reconcile(bakery.store(), &clock);
-    (bakery, clock)
+    shop.commit("prod", "tag: v1\nqueue: sales");
+    assert_eq!(block_on(approve_harmless(&shop.project, "prod")).unwrap(), ["cart v1 → v2"]);
+    shop.wait();
+    assert_eq!(shop.values("prod"), "tag: v2\nqueue: sales");
 }
 
 #[test]
-fn a_vector_waits_for_the_office_hours() {
-    let (bakery, clock) = bakery();
-    assert_eq!(block_on(approve_in_office_hours(&bakery, "prod", clock.now())).unwrap(), None);
-
-    clock.advance(SignedDuration::from_hours(2));
-    assert_eq!(block_on(approve_in_office_hours(&bakery, "prod", clock.now())).unwrap().as_deref(), Some(MENU));
-    reconcile(bakery.store(), &clock);
-    assert_eq!(block_on(bakery.vector("eu", "prod")).unwrap().as_deref(), Some(MENU));
+fn the_bot_waits_for_the_whole_comparison() {
+    let shop = Shop::new();
+    shop.commit("dev", "tag: v2");
+    let mut review = block_on(shop.project.candidate("cart", "prod", "v2")).unwrap();
+    review.configuration.as_mut().unwrap().is_complete = false;
+    assert!(!is_harmless(&review));
+    review.configuration = None;
+    assert!(!is_harmless(&review));
 }
 
 #[test]
 fn nothing_is_approved_while_a_guard_cannot_read() {
-    let (bakery, clock) = bakery();
-    clock.advance(SignedDuration::from_hours(2));
+    let shop = Shop::new();
+    shop.commit("dev", "tag: v2");
     let mut targets = MockObjectStore::new();
-    targets.expect_list_live().returning(|_| {
-        Err(StoreError::Unavailable {
-            object: ObjectRef::default(),
-            message: "no route".into(),
-            outage: true,
-            source: None,
-        })
-    });
-    let failing = Project::open(Arc::new(ProjectOverlay::over(bakery.store().clone()).targets(targets)), "bakery");
+    let outage = || StoreError::Unavailable {
+        object: ObjectRef::default(),
+        message: "no route".into(),
+        outage: true,
+        source: None,
+    };
+    targets.expect_get().returning(move |_| Err(outage()));
+    let failing = Project::open(Arc::new(ProjectOverlay::over(shop.project.store().clone()).targets(targets)), "shop");
 
-    let result = block_on(approve_in_office_hours(&failing, "prod", clock.now()));
+    let result = block_on(approve_harmless(&failing, "prod"));
     assert!(matches!(result, Err(ProjectError::Store(StoreError::Unavailable { .. }))));
-    assert_eq!(block_on(bakery.status()).unwrap().awaiting_approval().count(), 1);
+    shop.wait();
+    assert_eq!(shop.values("prod"), "tag: v1");
 }

@@ -119,7 +119,9 @@ impl Action {
             self.operation.route().replace("{project}", &encode(&self.project)).replace("{name}", &encode(&self.name));
         match &self.operation {
             Operation::ApproveGroup { group, .. } => format!("{BASE}{}", path.replace("{group}", &encode(group))),
-            Operation::Stage(landscape, _) => format!("{BASE}{}", path.replace("{landscape}", &encode(landscape))),
+            Operation::Stage(landscape, _) | Operation::ApproveVersion { landscape, .. } => {
+                format!("{BASE}{}", path.replace("{landscape}", &encode(landscape)))
+            }
             _ => format!("{BASE}{path}"),
         }
     }
@@ -165,7 +167,7 @@ impl Action {
         let creates = match (store.intended(), outcome) {
             (Some(written), _) => Some(written),
             (None, Ok(_)) => None,
-            (None, Err(refusal)) => return Ok(Can::not(refusal.to_string())),
+            (None, Err(refusal)) => return Ok(Can::not(Problem::of(&*refusal).detail)),
         };
         for right in creates.iter().filter_map(|created| self.operation.rights_for(created)) {
             if !call.may(&right, &self.project).await? {

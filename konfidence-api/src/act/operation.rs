@@ -19,6 +19,12 @@ pub(crate) enum Operation {
         comment: String,
         hash: String,
     },
+    /// Approves the candidate of an app that has this version and code.
+    ApproveVersion {
+        landscape: String,
+        version: String,
+        comment: String,
+    },
     /// With a reason.
     Reject(String),
     Retry,
@@ -89,6 +95,7 @@ impl Operation {
     pub(crate) fn route(&self) -> &'static str {
         match self {
             Self::Approve(_) | Self::ApproveAccepting { .. } => "/projects/{project}/promotions/{name}/approve",
+            Self::ApproveVersion { .. } => "/projects/{project}/apps/{name}/stages/{landscape}/approve",
             Self::Reject(_) => "/projects/{project}/promotions/{name}/reject",
             Self::Retry => "/projects/{project}/promotions/{name}/retry",
             Self::Promote(..) => "/projects/{project}/flows/{name}/promote",
@@ -122,9 +129,11 @@ impl Operation {
     /// Returns the kind of the object that its route names.
     pub(super) fn resource(&self) -> Resource {
         match self {
-            Self::Approve(_) | Self::ApproveAccepting { .. } | Self::Reject(_) | Self::Retry => {
-                Resource::of::<VectorPromotion>()
-            }
+            Self::Approve(_)
+            | Self::ApproveAccepting { .. }
+            | Self::ApproveVersion { .. }
+            | Self::Reject(_)
+            | Self::Retry => Resource::of::<VectorPromotion>(),
             Self::Promote(..) | Self::Release | Self::SuspendFlow(_) => Resource::of::<VectorPromotionConfig>(),
             Self::Refresh | Self::SuspendTemplate(_) => Resource::of::<VectorTemplate>(),
             Self::Stage(..) => Resource::of::<konfidence_sdk::types::Stage>(),
@@ -148,7 +157,7 @@ impl Operation {
         let (own, promotions) = (self.resource(), Resource::of::<VectorPromotion>());
         let (promote, approve, patch) = (promotions.right("promote"), promotions.right("approve"), own.right("patch"));
         let mut rights = match self {
-            Self::Approve(_) => vec![approve, patch.on("status")],
+            Self::Approve(_) | Self::ApproveVersion { .. } => vec![approve, patch.on("status")],
             Self::ApproveAccepting { .. } => {
                 vec![approve, patch.on("status"), Resource::of::<konfidence_sdk::types::Stage>().right("patch")]
             }
@@ -192,6 +201,7 @@ impl Operation {
         !matches!(
             self,
             Self::CreateOrder(..)
+                | Self::ApproveVersion { .. }
                 | Self::SuspendTemplate(true)
                 | Self::Stage(..)
                 | Self::ReportOrder(_)
@@ -216,6 +226,7 @@ impl Operation {
                 | Self::EditOrder(_)
                 | Self::PromoteOrder(_)
                 | Self::Stage(..)
+                | Self::ApproveVersion { .. }
                 | Self::Withdraw,
                 _,
             )
@@ -229,6 +240,7 @@ impl Operation {
         match self {
             Self::Approve(comment)
             | Self::ApproveAccepting { comment, .. }
+            | Self::ApproveVersion { comment, .. }
             | Self::Vote(_, comment)
             | Self::ApproveGroup { comment: Some(comment), .. } => Some(("comment", comment)),
             Self::Reject(reason) | Self::Promote(_, reason) | Self::FreezeEnvironment(Some(reason)) => {

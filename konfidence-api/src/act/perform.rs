@@ -5,6 +5,7 @@ use std::sync::Arc;
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
 use konfidence_sdk::policy::{Verifications, freeze_environment};
+use konfidence_sdk::project::ProjectError;
 use konfidence_sdk::promotion::{Inbox, Promotions, Snapshot, load};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
@@ -65,6 +66,9 @@ impl Performer<'_> {
                 Operation::Approve(comment) => self.approve(self.request(comment)).await?,
                 Operation::ApproveAccepting { comment, hash } => {
                     self.approve(self.request(comment).accepting(hash)).await?
+                }
+                Operation::ApproveVersion { landscape, version, comment } => {
+                    Box::pin(self.approve_version(landscape, version, comment)).await?
                 }
                 Operation::Stage(landscape, operation) => Box::pin(self.on_stage(landscape, operation)).await?,
                 Operation::Lift => done(&self.policies().lift_as(&self.key(), user).await?),
@@ -157,6 +161,20 @@ impl Performer<'_> {
             return Ok(Done { repeated: true, ..done(&promotion) });
         }
         Err(refusal)
+    }
+
+    /// Finds the promotion and approves it by its name, so that a repetition gets the same answer on both routes.
+    async fn approve_version(&self, landscape: &str, version: &str, comment: &str) -> Performed {
+        let review = match self.project().candidate(&self.action.name, landscape, version).await {
+            // The SDK's own text is addressed to a program that builds a project.
+            Err(ProjectError::UnknownLandscape { landscape, .. }) => {
+                return Err(StoreError::NotFound { object: ObjectRef::named(&landscape) }.into());
+            }
+            found => found?,
+        };
+        let action = Action::new(Operation::Approve(comment.into()), &self.action.project, &review.promotion);
+        let by_name = Performer { action: &action, store: self.store.clone(), events: self.events.clone(), ..*self };
+        by_name.approve(self.request(comment).reviewed(review.vector)).await
     }
 
     async fn suspend_flow(&self, wanted: bool) -> Performed {

@@ -65,7 +65,7 @@ impl Reviews {
         let spec = TokenReviewSpec { audiences: Some(vec![self.audience.clone()]), token: token.to_owned() };
         let review = TokenReview { spec, ..TokenReview::default() };
         let review = Api::all(self.client.clone()).create(&PostParams::default(), &review).await;
-        let review: TokenReview = review.map_err(|error| Problem::unavailable(format!("no TokenReview: {error}")))?;
+        let review: TokenReview = review.map_err(|error| Problem::outage(format!("no TokenReview: {error}")))?;
         let status = review.status.unwrap_or_default();
         // An authenticator that knows no audiences accepts a token that is meant for the API server, and names none.
         let is_ours =
@@ -110,7 +110,7 @@ impl Reviews {
         let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
         let review = Api::all(self.client.clone()).create(&PostParams::default(), &review).await;
         let review: SubjectAccessReview =
-            review.map_err(|error| Problem::unavailable(format!("your permissions cannot be checked: {error}")))?;
+            review.map_err(|error| Problem::outage(format!("no SubjectAccessReview: {error}")))?;
         let is_allowed = review.status.is_some_and(|status| status.allowed);
         self.rights.insert(key, is_allowed);
         Ok(is_allowed)

@@ -1,4 +1,4 @@
-//! The style sheet, the script and the icon, which are embedded as they are written (W96).
+//! The style sheet, the script's modules and the icon, which are embedded as they are written (W96).
 
 use std::sync::LazyLock;
 
@@ -11,14 +11,27 @@ use http::request::Parts;
 use super::{Response, accepts_gzip, as_gzip, gzip, respond};
 use crate::digest::digest;
 
-pub(crate) static STYLE: LazyLock<Asset> =
-    LazyLock::new(|| Asset::new("css", "text/css; charset=utf-8", include_str!("../../assets/console.css")));
-pub(crate) static SCRIPT: LazyLock<Asset> =
-    LazyLock::new(|| Asset::new("js", "text/javascript; charset=utf-8", include_str!("../../assets/console.js")));
-static ICON: LazyLock<Asset> = LazyLock::new(|| Asset {
-    path: "/assets/icon.svg".to_owned(),
-    ..Asset::new("svg", "image/svg+xml", include_str!("../../assets/icon.svg"))
+/// The modules of the script. The first imports the others.
+const MODULES: [(&str, &str); 6] = [
+    ("console.js", include_str!("../../assets/console.js")),
+    ("dialogs.js", include_str!("../../assets/dialogs.js")),
+    ("dom.js", include_str!("../../assets/dom.js")),
+    ("forms.js", include_str!("../../assets/forms.js")),
+    ("live.js", include_str!("../../assets/live.js")),
+    ("times.js", include_str!("../../assets/times.js")),
+];
+
+pub(crate) static STYLE: LazyLock<Asset> = LazyLock::new(|| {
+    let text = include_str!("../../assets/console.css");
+    Asset::new(format!("/assets/console-{}.css", &digest(text)[..10]), "text/css; charset=utf-8", text)
 });
+/// The modules import each other by relative paths, so their folder has the digest of them all.
+pub(crate) static SCRIPTS: LazyLock<[Asset; MODULES.len()]> = LazyLock::new(|| {
+    let folder = &digest(MODULES.map(|(_, text)| text).concat())[..10];
+    MODULES.map(|(name, text)| Asset::new(format!("/assets/{folder}/{name}"), "text/javascript; charset=utf-8", text))
+});
+static ICON: LazyLock<Asset> =
+    LazyLock::new(|| Asset::new("/assets/icon.svg".into(), "image/svg+xml", include_str!("../../assets/icon.svg")));
 
 pub(crate) struct Asset {
     /// It contains a digest of the content, so a browser may keep the asset for good.
@@ -29,8 +42,7 @@ pub(crate) struct Asset {
 }
 
 impl Asset {
-    fn new(extension: &str, content_type: &'static str, text: &'static str) -> Self {
-        let path = format!("/assets/console-{}.{extension}", &digest(text)[..10]);
+    fn new(path: String, content_type: &'static str, text: &'static str) -> Self {
         Self { path, content_type, text, compressed: gzip(text.as_bytes(), Compression::best()).into() }
     }
 
@@ -46,5 +58,5 @@ impl Asset {
 }
 
 pub(crate) fn find(path: &str) -> Option<&'static Asset> {
-    [&*STYLE, &*SCRIPT, &*ICON].into_iter().find(|asset| asset.path == path)
+    [&*STYLE, &*ICON].into_iter().chain(&*SCRIPTS).find(|asset| asset.path == path)
 }

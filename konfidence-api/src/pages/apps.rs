@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, hide_settled_apps, table, tag};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, hide_settled_apps, tag};
 use konfidence_sdk::project::versions::{Cell, Next, Note, Review, Row, State, VersionTable};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
@@ -15,26 +15,18 @@ use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED, WAITING, c
 use super::text::{capital, plural, sentence};
 use super::{Page, flow_dialogs, reviews};
 use crate::problem::Answer;
-use crate::read::{self, Call, Flow};
+use crate::read::{Call, Flow, app_page};
+use crate::versions;
 
 /// Maximum number of notes on a page.
 const MAX_NOTES: usize = 50;
 
 /// By the names of their promotions.
-type Decisions<'a> = BTreeMap<&'a str, &'a Review>;
-
-async fn read(call: &Call, stages: &[LandscapeStage]) -> Answer<VersionTable> {
-    let overview = Box::pin(call.cached_promotions().overview(&call.project)).await?;
-    let mut gates = Vec::new();
-    for placed in stages {
-        gates.extend(read::gates(call, &call.project, &placed.landscape, &placed.stage).await?);
-    }
-    let templates = read::visible(call, &call.project).await?;
-    Ok(table(&overview, stages, &read::visible(call, &call.project).await?, &gates, &templates, call.now()))
-}
+pub(super) type Decisions<'a> = BTreeMap<&'a str, &'a Review>;
 
 pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page> {
-    let VersionTable { stages: columns, mut rows, mut notes, mut decisions, .. } = read(call, stages).await?;
+    let VersionTable { stages: columns, mut rows, mut notes, mut decisions, .. } =
+        versions::table(call, stages).await?;
     let filter = call.parameter("filter").trim().to_lowercase();
     if !filter.is_empty() {
         rows.retain(|row| fits(row, &filter));
@@ -54,6 +46,7 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
     rows.sort_by_key(|row| std::cmp::Reverse(row.state()));
     let (shown, pager) = paged(call, &rows);
     let by_name: Decisions<'_> = decisions.iter().map(|review| (&*review.promotion, review)).collect();
+    let has_apps = stages.iter().any(|stage| stage.app().is_some());
     let lead = if call.may_list::<VectorPromotion>(&call.project).await? {
         "What runs in each stage. An arrow leads to a version that is not there yet."
     } else {
@@ -69,9 +62,13 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
             @if !shown.is_empty() { div.scroll tabindex="0" role="group" aria-label="Apps" { table.matrix.apps {
                 thead { tr { th { "App" } @for stage in &columns { th { b { (stage) } } } } }
                 tbody { @for row in shown { tr data-key=(row.name) {
-                    th scope="row" { (row.name) }
+                    @let own_page = has_apps.then(|| app_page(&call.project, row.app()));
+                    th scope="row" { @if let Some(page) = &own_page { a.text href=(page) { b { (row.name) } } } @else { (row.name) } }
                     @for (stage, content) in columns.iter().zip(&row.cells) { td data-stage=(stage) {
-                        @if let Some(content) = content { (cell(call, stage, content, &by_name)) } @else { span.dim { "not in this stage" } }
+                        @if let Some(content) = content {
+                            @let page = own_page.clone().unwrap_or_else(|| end_link(&call.project, &SourceRef::stage(stage, &content.stage_name)));
+                            (cell(call, Some(&page), content, &by_name))
+                        } @else { span.dim { "not in this stage" } }
                     } }
                 } } }
             } } }
@@ -91,9 +88,10 @@ fn fits(row: &Row, filter: &str) -> bool {
     texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
 }
 
-async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Option<Dialog>> {
+/// Returns the dialog about the promotions that the URL names.
+pub(super) async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Option<Dialog>> {
     let of = call.parameter("of");
-    if call.parameter("dialog") != "approve" {
+    if !matches!(call.parameter("dialog"), "approve" | "reject") {
         return Ok(None);
     }
     let promotions = call.list::<VectorPromotion>().await?;
@@ -104,7 +102,7 @@ async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Option<Dialog>
         && let Some(flow) =
             Flow::load(&call.service, &Key::new(&*call.project, &*promotion.spec.vector_promotion_config_name)).await?
     {
-        return flow_dialogs::approve(call, &flow, promotion).await.map(Some);
+        return flow_dialogs::dialog(call, &flow).await;
     }
     Ok(Some(Dialog::gone(&format!("the promotion {of}"))))
 }
@@ -118,7 +116,7 @@ fn review_all(call: &Call, decisions: &[Review]) -> Markup {
     } }
 }
 
-fn look(state: State) -> Look {
+pub(super) fn look(state: State) -> Look {
     match state {
         State::Failed | State::NotReady | State::Unknown => FAILED,
         State::WaitsForApproval | State::WaitsForMerge => BLOCKED,
@@ -133,9 +131,10 @@ fn badge(state: State) -> Markup {
     look(state).badge(capital(&state.to_string()).trim_end_matches('.'))
 }
 
-fn cell(call: &Call, stage: &str, shown: &Cell, decisions: &Decisions<'_>) -> Markup {
+pub(super) fn cell(call: &Call, page: Option<&str>, shown: &Cell, decisions: &Decisions<'_>) -> Markup {
     html! { div.row.wrap {
-        a href=(end_link(&call.project, &SourceRef::stage(stage, &shown.stage_name))) title=(shown.version) { code { b { (abbreviated(tag(&shown.version))) } } }
+        @let version = html! { code title=(shown.version) { b { (abbreviated(tag(&shown.version))) } } };
+        @if let Some(page) = page { a href=(page) { (version) } } @else { (version) }
         @if shown.state != State::Running { (badge(shown.state)) }
         @for version in &shown.next { (next(call, version, decisions)) }
     } }

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use serde_json::{Value, json};
 
 use super::icons::icon;
-use super::parts::{BLOCKED, Look, here};
+use super::parts::{BLOCKED, DIALOG, Look, here};
 use super::text::sentence;
 use crate::act::{Action, Can};
 use crate::problem::Answer;
@@ -17,6 +17,8 @@ pub(super) struct Dialog {
     lead: String,
     body: Markup,
     submit: Option<Submit>,
+    /// A button that leads to the opposite decision.
+    alternative: Markup,
     /// Why its action is not possible.
     refusal: Option<String>,
 }
@@ -39,7 +41,14 @@ struct Submit {
 impl Dialog {
     /// Returns a dialog without an action.
     pub(super) fn new(title: impl Into<String>, lead: impl Into<String>) -> Self {
-        Self { title: title.into(), lead: lead.into(), body: html! {}, submit: None, refusal: None }
+        Self {
+            title: title.into(),
+            lead: lead.into(),
+            body: html! {},
+            submit: None,
+            alternative: html! {},
+            refusal: None,
+        }
     }
 
     /// Returns the dialog for a link whose object is gone.
@@ -49,6 +58,15 @@ impl Dialog {
 
     pub(super) fn body(self, body: Markup) -> Self {
         Self { body, ..self }
+    }
+
+    pub(super) fn alternative(self, alternative: Markup) -> Self {
+        Self { alternative, ..self }
+    }
+
+    /// Returns whether its action is possible.
+    pub(super) fn can(&self) -> Can {
+        self.refusal.as_ref().map_or_else(Can::yes, Can::not)
     }
 
     /// Adds the button that sends `action` on the condition of `tag`, if the user can do that.
@@ -89,7 +107,7 @@ impl Dialog {
 
     pub(super) fn show(&self, call: &Call) -> Markup {
         let (back, submit) = (here(call, &[]), self.submit.as_ref());
-        let subject = ["dialog", "of", "in"].map(|name| call.parameter(name));
+        let subject = DIALOG.map(|name| call.parameter(name));
         html! {
             dialog open aria-labelledby="question" data-subject=(ascii(&json!(subject))) data-back=(back)
                 data-etag=[submit.and_then(|it| it.tag.as_ref())] {
@@ -112,10 +130,13 @@ impl Dialog {
                 }
                 footer.row.wrap {
                     @if submit.is_some() { span.dim.small { "Recorded as " (call.user.name) } }
-                    a.button.end href=(back) data-opens { "Cancel" }
-                    @if let Some(submit) = submit {
-                        // The script enables it: without the script, nothing could send the form.
-                        button.button.primary form="decision" disabled data-allowed[self.refusal.is_none()] { (submit.label) }
+                    div.row.wrap.end {
+                        a.button href=(back) data-opens { "Cancel" }
+                        (self.alternative)
+                        @if let Some(submit) = submit {
+                            // The script enables it: without the script, nothing could send the form.
+                            button.button.primary form="decision" disabled data-allowed[self.refusal.is_none()] { (submit.label) }
+                        }
                     }
                 }
             }

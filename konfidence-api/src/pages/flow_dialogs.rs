@@ -13,10 +13,11 @@ use super::differences::Differences;
 use super::findings::Consent;
 use super::flow_parts::{end_state, marks, target_gates};
 use super::links::end_name;
-use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, PAUSED, SKIPPED, WAITING, here};
+use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, Opener, PAUSED, SKIPPED, WAITING, here};
 use super::reviews;
 use super::text::{at, listed, reference, sentence};
 use crate::act::{Action, Operation};
+use crate::digest::digest;
 use crate::problem::Answer;
 use crate::read::{Call, Flow, flow_tag, git_stages, tag};
 
@@ -114,7 +115,7 @@ fn start(flow: &Flow, awaits_source: bool) -> Effect {
     }
 }
 
-pub(super) async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<Dialog> {
+async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<Dialog> {
     let (name, spec, target) = (promotion.name_any(), &promotion.spec, target(promotion));
     let consequences = [
         Some(start(flow, awaits_source(promotion))),
@@ -123,7 +124,8 @@ pub(super) async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotio
     ];
     let accepting = Operation::ApproveAccepting { comment: String::new(), hash: String::new() };
     let lack = Action::new(accepting, &call.project, &name).lacking(call).await?;
-    let review = reviews::of(call, &git_stages(call, &call.project).await?, promotion);
+    let stages = git_stages(call, &call.project).await?;
+    let review = reviews::of(call, &stages, promotion);
     let shown = match &review {
         Some(review) => reviews::show(call, review),
         None => vector(call, flow, &spec.vector, &target, &lack.map_or(Consent::Offered, Consent::Lacking)).await?,
@@ -136,19 +138,31 @@ pub(super) async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotio
         (effects(consequences.into_iter().flatten()))
         (note("comment", "Comment", false))
     };
-    let label = if review.is_some() { "Approve".into() } else { format!("Approve #{}", spec.sequence) };
-    let dialog = match &review {
-        Some(review) => Dialog::new(reviews::question(review), "The approval covers exactly these versions."),
-        None => Dialog::new(
-            format!("{label} for {}", end_name(&target)),
-            "The approval covers exactly this vector and this target.",
-        ),
+    let by_name = Action::new(Operation::Approve(String::new()), &call.project, &name);
+    let Some(review) = review else {
+        let label = format!("Approve #{}", spec.sequence);
+        let title = format!("{label} for {}", end_name(&target));
+        let dialog = Dialog::new(title, "The approval covers exactly this vector and this target.");
+        return dialog.body(body).sending(call, &label, &by_name, Some(tag(promotion))).await;
     };
-    let action = Action::new(Operation::Approve(String::new()), &call.project, &name);
-    dialog.body(body).sending(call, &label, &action, Some(tag(promotion))).await
+    let can_reject = Action::new(Operation::Reject(String::new()), &call.project, &name).can(call).await?;
+    let dialog = Dialog::new(reviews::question(&review), "The approval covers exactly these versions.")
+        .body(body)
+        .alternative(Opener::new(call, "Reject", "reject", &name).show(&can_reject));
+    let can = by_name.can(call).await?;
+    Ok(match reviews::approval(call, &stages, &review) {
+        Some(by_version) => dialog
+            .predicted("Approve", &by_version, Some(digest(tag(promotion) + &review.version)), can)
+            .fixed(json!({"version": review.version})),
+        None => dialog.predicted("Approve", &by_name, Some(tag(promotion)), can),
+    })
 }
 
 async fn reject(call: &Call, promotion: &VectorPromotion) -> Answer<Dialog> {
+    let action = Action::new(Operation::Reject(String::new()), &call.project, &promotion.name_any());
+    if let Some(review) = reviews::of(call, &git_stages(call, &call.project).await?, promotion) {
+        return reviews::rejection(&review).sending(call, "Reject", &action, Some(tag(promotion))).await;
+    }
     let spec = &promotion.spec;
     let body = html! {
         section { h3 { "Vector" } (reference(&spec.vector)) }
@@ -160,7 +174,6 @@ async fn reject(call: &Call, promotion: &VectorPromotion) -> Answer<Dialog> {
     };
     let title = format!("Reject #{} for {}", spec.sequence, end_name(&target(promotion)));
     let dialog = Dialog::new(title, "Everyone who reads the flow sees the reason.").body(body);
-    let action = Action::new(Operation::Reject(String::new()), &call.project, &promotion.name_any());
     dialog.sending(call, &format!("Reject #{}", spec.sequence), &action, Some(tag(promotion))).await
 }
 

@@ -10,7 +10,7 @@ use super::icons::{icon, sprite};
 use super::parts::{avatar, link};
 use super::text::capital;
 use super::{PROJECT, Page};
-use crate::http::{SCRIPT, STYLE, cookie};
+use crate::http::{SCRIPTS, STYLE, cookie};
 use crate::inbox;
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Call, Service, count, encode};
@@ -48,6 +48,10 @@ impl Navigation {
             }
             if call.service.serves(Area::Templates) {
                 promotion.push(entry("Templates", "template", count::<VectorTemplate>(call, project).await?));
+            }
+            // A team with `apps` has never declared flows, Stages or templates.
+            if call.service.serves(Area::Promotion) && read::has_only_apps(call, project).await? {
+                promotion.retain(|(name, ..)| *name == "Versions");
             }
             if call.service.serves(Area::Pipeline) {
                 pipelines.push(entry("Products", "product", count::<Product>(call, project).await?));
@@ -219,7 +223,8 @@ fn document(head: &Parts, title: &str, body: &Markup) -> Markup {
                 title { (title) " · Konfidence" }
                 link rel="icon" href="/assets/icon.svg";
                 link rel="stylesheet" href=(STYLE.path);
-                script type="module" src=(SCRIPT.path) {}
+                script type="module" src=(SCRIPTS[0].path) {}
+                @for module in &SCRIPTS[1..] { link rel="modulepreload" href=(module.path); }
             }
             body { (sprite()) (body) }
         }

@@ -3,6 +3,8 @@
 //! A page is a function of the URL and the caches. Its filter, its tab and its open dialog are parameters of the URL
 //! (W62), so the script needs to do one thing only: fetch the URL again, and change what differs.
 
+mod app;
+mod app_actions;
 mod apps;
 mod dialog;
 mod differences;
@@ -74,6 +76,7 @@ const PAGES: &[(&str, Option<Area>, Render)] = &[
     page!("/projects", None, projects::page),
     page!("/p/{project}", PROMOTION, flows::page),
     page!("/p/{project}/versions", PROMOTION, versions::page),
+    page!("/p/{project}/apps/{name}", PROMOTION, app::page),
     page!("/p/{project}/vector", PROMOTION, vectors::page),
     page!("/p/{project}/flows/{name}", PROMOTION, flow::page),
     page!("/p/{project}/stages", PROMOTION, stages::list),

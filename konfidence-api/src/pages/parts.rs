@@ -11,7 +11,7 @@ use crate::read::{Call, encode};
 const PAGE_SIZE: usize = 50;
 
 /// The parameters of the URL that belong to a dialog.
-const DIALOG: [&str; 3] = ["dialog", "of", "in"];
+pub(super) const DIALOG: [&str; 4] = ["dialog", "of", "in", "for"];
 
 /// The colour and the shape of a state.
 #[derive(Clone, Copy, PartialEq, Eq)]

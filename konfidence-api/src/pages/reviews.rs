@@ -1,12 +1,14 @@
 //! The evidence for an approval through git, and the dialog that approves several after one review (V41, V43).
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk::project::versions::internal::{LandscapeStage, abbreviated, review};
 use konfidence_sdk::project::versions::{Review, Run};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::VectorPromotion;
 use maud::{Markup, html};
 
-use super::dialog::{Dialog, note};
+use super::dialog::{Dialog, effects, note};
 use super::links::vector_page;
 use super::parts::{BLOCKED, DONE, FAILED, NOTE, WAITING};
 use super::text::plural;
@@ -27,12 +29,38 @@ pub(super) fn of(call: &Call, stages: &[LandscapeStage], promotion: &VectorPromo
     let target = stages.iter().find(is_target)?;
     let others: Vec<_> =
         stages.iter().filter(|other| other.landscape != target.landscape && other.app() == target.app()).collect();
-    let is_recorded = stages.iter().any(|placed| placed.ledger.versions(&spec.vector).is_some());
-    let read = (!is_recorded).then(|| {
+    let read = (!is_recorded(stages, &spec.vector)).then(|| {
         let in_project = Call { project: promotion.metadata.namespace.clone()?, ..call.clone() };
         super::vectors::versions(&in_project, &spec.vector).ok()
     });
     Some(review(promotion, target, &others, read.flatten(), call.now()))
+}
+
+fn is_recorded(stages: &[LandscapeStage], vector: &str) -> bool {
+    stages.iter().any(|placed| placed.ledger.versions(vector).is_some())
+}
+
+/// Returns the approval that fails if the review has changed.
+///
+/// The SDK reads no registry, so it cannot check the code of a vector that no Stage has a record of. That one is approved by name.
+pub(super) fn approval(call: &Call, stages: &[LandscapeStage], review: &Review) -> Option<Action> {
+    let operation = Operation::ApproveVersion {
+        landscape: review.stage.clone(),
+        version: review.version.clone(),
+        comment: String::new(),
+    };
+    is_recorded(stages, &review.vector).then(|| Action::new(operation, &call.project, &review.app))
+}
+
+pub(super) fn rejection(review: &Review) -> Dialog {
+    let title = format!("Reject {} for {}", review.title, review.stage);
+    Dialog::new(title, "Everyone in the project sees the reason.").body(html! {
+        (effects([
+            (FAILED, html! { b { (review.stage) } " keeps the version that it has." }),
+            (NOTE, html! { "This version is offered again only if someone retries it. Newer versions are offered as usual." }),
+        ]))
+        (note("reason", "Reason", true))
+    })
 }
 
 pub(super) fn question(review: &Review) -> String {
@@ -59,6 +87,25 @@ fn changes(review: &Review) -> Markup {
             @if change.link.is_some() { span.end { (outward(change.link.as_ref(), &html! { "Source changes" })) } }
         } }
         @if review.changes.as_ref().is_none_or(Vec::is_empty) { li { (if review.changes.is_some() { "No version differs." } else { "Not examined." }) } }
+    } }
+}
+
+/// Lists the keys that came with the version. Their values stay in git, which this user may not be allowed to read.
+fn configuration(review: &Review) -> Markup {
+    let Some(list) = review.configuration.as_ref().filter(|list| !list.keys.is_empty()) else { return html! {} };
+    let files: BTreeSet<_> = list.keys.iter().map(|key| &key.target_file).collect();
+    html! { section data-key="configuration" {
+        h3 { "Configuration that " (review.stage) " does not have" }
+        p.dim { "Changed in " (list.source) " with this version:" }
+        ul.effects.keys.reference {
+            @for key in &list.keys { li {
+                code { b { (key.name()) } } " " span.nowrap { (key.change) }
+                @if key.has_differed { " " span.tag { (review.stage) " differed before" } }
+            } }
+            @if list.total > list.keys.len() { li { "and " (list.total - list.keys.len()) " more" } }
+        }
+        p { "Add what " (review.stage) " needs to " @for (position, file) in files.iter().enumerate() { @if position > 0 { ", " } code { (file) } } "." }
+        p.hint { "To see the values, run " code { "konfidence diff " (review.app) " --to " (review.stage) } " in a checkout." }
     } }
 }
 
@@ -89,6 +136,7 @@ pub(super) fn show(call: &Call, review: &Review) -> Markup {
             (changes(review))
             p.hint { a.text href=(vector_page(call, &review.vector)) { "Show the vector" } }
         }
+        (configuration(review))
         section data-key="runs" { h3 { "Where it has run" } (runs(&review.runs)) }
         (not_examined(review))
     }
@@ -108,15 +156,17 @@ pub(super) async fn several(call: &Call, stages: &[LandscapeStage]) -> Answer<Di
     let Some((_, first, ..)) = items.first() else { return Ok(Dialog::gone("what you wanted to review")) };
     let body = html! {
         @for (review, action, tag, can) in &items {
+            @let by_version = approval(call, stages, review);
             // With this key, a tick does not survive a new warning.
-            section.reviewed data-key={ (tag) (review.warnings.len()) (can.allowed) } {
+            section.reviewed data-key={ (tag) (review.version) (review.warnings.len()) (can.allowed) } {
                 label.row.choice {
-                    input type="checkbox" name="each.promotion" value=(action.path()) data-etag=(tag)
+                    input type="checkbox" name="each.promotion" value=(by_version.as_ref().unwrap_or(action).path())
+                        data-etag=(tag) data-version=[by_version.is_some().then_some(&review.version)]
                         checked[can.allowed && review.warnings.is_empty()] disabled[!can.allowed];
                     b { (review.app) " to " (review.stage) }
                 }
                 @if let Some(why) = &can.because { p.dim { (super::text::sentence(why)) } }
-                (changes(review)) (warnings(&review.warnings)) (runs(&review.runs)) (not_examined(review))
+                (changes(review)) (warnings(&review.warnings)) (configuration(review)) (runs(&review.runs)) (not_examined(review))
             }
         }
         (note("comment", "Comment", false))

@@ -1,6 +1,7 @@
 //! The dialogs of a Stage. Each sends what it has shown, and stops offering its action when that changes (W64).
 
 use konfidence_sdk::policy::{RolloutState, StageGates};
+use konfidence_sdk::project::versions::internal::is_of_app;
 use konfidence_sdk::types::Stage;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -52,7 +53,7 @@ pub(super) async fn dialog(call: &Call, stage: &Stage, gates: Option<&StageGates
                     (PAUSED, html! { b { "No promotion starts" } ", and no new vector gets its first traffic." }),
                     (NOTE, html! { "A rollout that has traffic goes on. Abort it if it must not." }),
                 ]))
-                label.row.choice { input type="checkbox" name="wholeLandscape"; "All Stages of " (call.part) }
+                label.row.choice { input type="checkbox" name="wholeLandscape"; (if is_of_app(stage) { "All apps in " } else { "All Stages of " }) (call.part) }
                 (reason)
             };
             asking(call, ("Freeze", "It lasts until a gatekeeper unfreezes it."), any_freeze(), json!({}), body).await?
@@ -144,19 +145,23 @@ async fn roll_back(call: &Call, stage: &Stage) -> Answer<Dialog> {
     let differences = Differences::of(call).await?;
     let body = html! {
         @if let Some(to) = created["spec"]["vector"].as_str() {
-            section { h3 { "Back to" } (reference(to)) }
+            @if !is_of_app(stage) { section { h3 { "Back to" } (reference(to)) } }
             (differences.section(from, to))
             (differences.of_application(stage, to, &Consent::NotAsked))
         }
         (effects([
-            (NEXT, html! { "You " b { "approve it and override its gates" } ", as far as you may. The flow shows what is still missing." }),
-            (PAUSED, html! { "It " b { "holds the flow" } " until its source has a new vector." }),
+            (NEXT, html! { "You " b { "approve it and override its gates" } ", as far as you may. " (if is_of_app(stage) { "The app's page" } else { "The flow" }) " shows what is still missing." }),
+            (PAUSED, if is_of_app(stage) {
+                html! { "The app " b { "stays at that version" } " until the stage before has a new one." }
+            } else {
+                html! { "It " b { "holds the flow" } " until its source has a new vector." }
+            }),
         ]))
         (note("reason", "Reason", true))
     };
     asking(
         call,
-        ("Roll back", "This promotes the last vector that was not itself rolled back."),
+        ("Roll back", "This returns to the last release that was not itself rolled back."),
         any_rollback(stage),
         json!({"from": from}),
         body,

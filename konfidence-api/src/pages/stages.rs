@@ -5,6 +5,7 @@ use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::Versions;
+use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use maud::{Markup, html};
@@ -92,7 +93,7 @@ async fn actions(call: &Call, stage: &Stage) -> Answer<Markup> {
     let rollback = can(stage_dialogs::any_rollback(stage)).await?;
     Ok(html! {
         @if let Some(can) = &freeze { (Opener::new(call, "Freeze", "freeze", "").picture("pause").show(can)) }
-        (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback))
+        @if !is_read_only(stage) { (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback)) }
     })
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use maud::{Markup, html};
 
 use super::layout::columns;
@@ -27,13 +27,8 @@ struct Column<'a> {
 }
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
-    call.require_list::<VectorPromotionConfig>(&call.project).await?;
-    let through_git = crate::read::git_stages(call, &call.project).await?;
-    // The table of apps would leave out a Stage that is deployed in another way.
-    if !through_git.is_empty()
-        && (through_git[0].app().is_some()
-            || crate::read::stage_count(call, &call.project).await? == Some(through_git.len()))
-    {
+    let through_git = crate::versions::stages(call).await?;
+    if !through_git.is_empty() {
         return Box::pin(super::apps::page(call, &through_git)).await;
     }
     let (board, may_read) =

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::Seen;
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::project::versions::internal::{is_futile, is_through_git};
+use konfidence_sdk::project::versions::internal::{is_futile, is_of_app, is_through_git};
 use konfidence_sdk::promotion::{
     FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
 };
@@ -18,7 +18,7 @@ use crate::auth::Resource;
 use crate::digest::digest;
 use crate::lock::lock;
 use crate::problem::{Answer, Problem};
-use crate::read::{Call, Service};
+use crate::read::{Call, Service, app_page, encode};
 
 /// Maximum number of changes that are remembered for a board that nobody reads.
 const MAX_STALE: usize = 1000;
@@ -69,6 +69,19 @@ impl Flow {
 
     pub(crate) fn project(&self) -> &str {
         self.snapshot.key.namespace()
+    }
+
+    /// Returns the name of its app, in a project with `apps`.
+    pub(crate) fn app(&self) -> Option<&str> {
+        is_of_app(self.stage(&target_of(&self.config))?).then_some(&*self.config.spec.target.name)
+    }
+
+    /// Returns the path of the page on which users act on it.
+    pub(crate) fn page(&self) -> String {
+        match self.app() {
+            Some(app) => app_page(self.project(), app),
+            None => format!("/p/{}/flows/{}", encode(self.project()), encode(&self.name)),
+        }
     }
 
     /// Returns its source and its target.
@@ -180,7 +193,7 @@ impl Board {
     pub(crate) async fn of(service: &Service, project: &str) -> Answer<Arc<Self>> {
         let store = &service.store;
         if let Some(error) = store.watch_error::<VectorPromotionConfig>().or(store.watch_error::<VectorPromotion>()) {
-            return Err(Problem::unavailable(format!("the flows cannot be read from the cluster: {error}")));
+            return Err(Problem::outage(format!("the flows cannot be read from the cluster: {error}")));
         }
         if service.changes.number(project, &Resource::of::<VectorPromotionConfig>()) == 0 {
             // Any request can name a project, so only those with flows get a slot.

@@ -1,7 +1,7 @@
 //! What has failed and needs a person, in all projects (W74).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git, summary};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_of_app, is_through_git, summary};
 use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::delivery::ReturnReason;
 use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
@@ -46,7 +46,9 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             if is_through_git(&failed.stage) {
                 let note = summary(project, &LandscapeStage::new(landscape, failed.stage.clone()));
                 let is_edited = super::standing(&failed.stage).0 == super::Standing::Edited;
-                add(if is_edited { Failure::HOTFIX } else { "Stage" }, note.subject(), &note.text, page);
+                let (noun, page) =
+                    if is_of_app(&failed.stage) { ("App", format!("apps/{}", encode(&name))) } else { ("Stage", page) };
+                add(if is_edited { Failure::HOTFIX } else { noun }, note.subject(), &note.text, page);
                 continue;
             }
             add("Stage", stage_title(landscape, &name), message.or(watch.as_deref()).unwrap_or_default(), page);
@@ -56,7 +58,11 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             let has_failures = board.counts.keys().any(|(state, ..)| failure_of(*state).is_some());
             for flow in if has_failures { &*board.flows } else { &[] } {
                 let Some(message) = failure_of(flow.summary.state) else { continue };
-                add("Flow", flow.name.clone(), message, format!("flows/{}", encode(&flow.name)));
+                let landscape = &flow.config.spec.target.landscape;
+                match flow.app() {
+                    Some(app) => add("App", stage_title(landscape, app), message, format!("apps/{}", encode(app))),
+                    None => add("Flow", flow.name.clone(), message, format!("flows/{}", encode(&flow.name))),
+                }
             }
         }
         if count::<Order>(call, project).await?.is_some_and(|number| number > 0) {

@@ -31,13 +31,13 @@ pub(crate) use self::call::{Call, encode, variables};
 pub(crate) use self::changes::Changes;
 pub(crate) use self::failures::{Failure, failures};
 pub(crate) use self::pipelines::{named, order_tag, pipelines, voter};
-pub(crate) use self::projects::{home, projects, require_project};
+pub(crate) use self::projects::{app_page, home, projects, require_project};
 pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search, search_so_far};
 pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{
-    PlacedStage, Standing, gates, git_stages, is_served_after_failure, serving_vector, shown_vector, stage,
-    stage_count, stage_title, stages, standing,
+    PlacedStage, Standing, gates, git_stages, has_only_apps, is_served_after_failure, serving_vector, shown_vector,
+    stage, stage_count, stage_title, stages, standing,
 };
 use crate::auth::Resource;
 use crate::digest::digest;

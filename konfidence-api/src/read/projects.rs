@@ -41,6 +41,10 @@ pub(crate) fn home(call: &Call, project: &str) -> String {
     format!("/p/{}{folder}", encode(project))
 }
 
+pub(crate) fn app_page(project: &str, app: &str) -> String {
+    format!("/p/{}/apps/{}", encode(project), encode(app))
+}
+
 /// Refuses a project whose namespace does not exist. Only promotion's cache has the namespaces.
 pub(crate) async fn require_project(call: &Call) -> Answer<()> {
     let is_known = !call.project.is_empty() && call.service.serves(Area::Promotion);

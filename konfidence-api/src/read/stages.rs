@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::policy::{StageGates, StageName, failed_watch, is_marked};
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_of_app, is_through_git};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
 use konfidence_sdk::types::cluster::{CONNECTED, HELD};
 use konfidence_sdk::types::delivery::ReturnReason;
@@ -93,6 +93,12 @@ pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<Landsca
         all.extend(listed.items.into_iter().map(|stage| LandscapeStage::new(&landscape, stage)));
     }
     Ok(all)
+}
+
+/// Returns whether the project has apps, and no Stage that its team has declared itself.
+pub(crate) async fn has_only_apps(call: &Call, project: &str) -> Answer<bool> {
+    let stages = stages(call, project).await?.unwrap_or_default();
+    Ok(!stages.is_empty() && stages.iter().all(|placed| is_of_app(&placed.stage)))
 }
 
 pub(crate) async fn stage_count(call: &Call, project: &str) -> Answer<Option<usize>> {

@@ -1,9 +1,11 @@
 //! The JSON API. One table of routes serves the requests and generates the OpenAPI document (W7, W12).
 
+mod app_schemas;
+mod apps;
 mod events;
 mod general;
 mod history;
-mod openapi;
+pub(crate) mod openapi;
 mod pipeline;
 mod policy;
 mod promotion;
@@ -41,6 +43,7 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         (Some(Area::Policy), policy::routes()),
         (Some(Area::History), history::routes()),
         (Some(Area::Upgrade), upgrade::routes()),
+        (Some(Area::Promotion), apps::routes()),
     ];
     areas.into_iter().flat_map(|(area, routes)| routes.into_iter().map(move |route| Route { area, ..route })).collect()
 });

@@ -8,7 +8,8 @@ use serde_json::{Map, Value, json};
 use super::{BASE, Handler, JSON, ROUTES, Route};
 use crate::problem::Problem;
 
-pub(super) fn document() -> Value {
+/// Returns the description of all routes.
+pub fn document() -> Value {
     let mut settings = SchemaSettings::draft2020_12();
     settings.definitions_path = "/components/schemas".into();
     // A default of a kind is what the API server begins with, before it fills in the required members.

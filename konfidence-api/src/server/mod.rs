@@ -79,3 +79,23 @@ fn refuse(problem: &Problem) -> Response {
     };
     response
 }
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk::store::{ObjectRef, StoreError};
+
+    use super::*;
+
+    #[test]
+    fn w13_an_outage_is_a_sentence_with_a_time_to_retry() {
+        let message = "the watch is failing: Status { code: 503 }".into();
+        let problem = Problem::from(StoreError::Unavailable {
+            object: ObjectRef::default(),
+            message,
+            outage: true,
+            source: None,
+        });
+        assert!(problem.detail.contains("try again") && !problem.detail.contains("Status"), "{problem:?}");
+        assert_eq!(refuse(&problem).headers()[RETRY_AFTER], "5");
+    }
+}

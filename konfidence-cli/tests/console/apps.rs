@@ -1,12 +1,24 @@
-//! A project with 200 apps in Chromium. Its pictures go to `target/tmp/console`, from where the book has `apps.png` and `review.png`.
+//! Projects with apps in Chromium. The pictures go to `target/tmp/console`, from where the book has `apps.png`, `app.png` and `review.png`.
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
-use std::time::Duration;
 
+use browser::Browser;
 use browser::node::Packages;
-use browser::{Browser, Process};
+
+use crate::console::support::shop;
+
+/// Audits the page, and takes its picture in both themes and two widths.
+async fn look_at(browser: &Browser, packages: &Packages, name: &str) {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("console");
+    fs::create_dir_all(&folder).unwrap();
+    browser.audit(&packages.axe()).await;
+    for (theme, width) in [("dark", 375), ("light", 375), ("dark", 1440), ("light", 1440)] {
+        browser.prefer(theme).await;
+        let picture = browser.screenshot(width, if name == "apps" { 540 } else { 900 }).await;
+        fs::write(folder.join(format!("{name}-{theme}-{width}.png")), picture).unwrap();
+    }
+}
 
 /// V40, V43
 #[tokio::test]
@@ -16,30 +28,14 @@ async fn an_approver_reads_the_table_and_approves_several() {
         return;
     };
     let home = tempfile::tempdir().unwrap();
-    let mut command = Command::new("../tests/bench/shop.sh");
-    let mut shop = Process::start(
-        command.arg(env!("CARGO_BIN_EXE_konfidence")).arg(home.path()).arg("200").env("TMPDIR", home.path()),
-    );
-    for _ in (0..1200).take_while(|_| !shop.output().contains("prepared: ")) {
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
-    let console = shop.after("console: ").await;
+    let (_shop, console) = shop(home.path(), 200).await;
     let status = fs::read_to_string(home.path().join("status")).unwrap();
     assert!(
         status.lines().all(|line| line.chars().count() <= 100) && status.contains("195 apps are the same"),
         "{status}"
     );
 
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("console");
-    fs::create_dir_all(&folder).unwrap();
-    let look = async |name: &str| {
-        browser.audit(&packages.axe()).await;
-        for (theme, width) in [("dark", 375), ("light", 375), ("dark", 1440), ("light", 1440)] {
-            browser.prefer(theme).await;
-            let picture = browser.screenshot(width, if name == "apps" { 540 } else { 900 }).await;
-            fs::write(folder.join(format!("{name}-{theme}-{width}.png")), picture).unwrap();
-        }
-    };
+    let look = async |name| look_at(&browser, &packages, name).await;
     browser.open(&console).await;
     browser.sees("main", &["search in dev", "cart 2.0.4 → 2.1.0", "Review these 3"]).await;
     look("needs-you").await;
@@ -47,9 +43,7 @@ async fn an_approver_reads_the_table_and_approves_several() {
     browser.sees("tr", &["ledger", "1.0.1", "Hotfix"]).await;
     look("apps").await;
     browser.click("tr", "postgres", "Review").await;
-    browser
-        .sees("dialog", &["PostgreSQL from 16.4 to 17.2", "postgres/dev.yaml", "Source changes", "Not examined"])
-        .await;
+    browser.sees("dialog", &["PostgreSQL from 16.4 to 17.2", "Source changes", "Not examined"]).await;
     assert_eq!(browser.eval("document.querySelector('dialog > .stack').scrollTop").await, 0);
     look("review").await;
     browser.click("dialog", "", "Cancel").await;
@@ -61,4 +55,61 @@ async fn an_approver_reads_the_table_and_approves_several() {
     browser.fill(".filter input", "service-77").await;
     browser.sees("tr", &["service-77"]).await;
     browser.misses("main", "postgres").await;
+}
+
+#[tokio::test]
+async fn w137_an_app_is_released_from_its_own_page() {
+    let Some((browser, packages)) = Browser::start("an app's page").await.zip(Packages::fetch("an app's page")) else {
+        return;
+    };
+    let home = tempfile::tempdir().unwrap();
+    let (_shop, console) = shop(home.path(), 5).await;
+    let look = async |name| look_at(&browser, &packages, name).await;
+    let decide = async |label| {
+        browser.sees("dialog h2", &[label]).await;
+        browser.fill("#note", "Not before the sale").await;
+        browser.confirm(label).await;
+    };
+    browser.open(&console).await;
+    browser.click("li", "search in dev", "Open").await;
+    browser.sees("main", &["What waits, and why", "has failed to sync"]).await;
+    browser.misses("nav.side", "Flows").await;
+    look("app-failed").await;
+
+    browser.open(&console).await;
+    browser.click("li", "postgres", "Review").await;
+    browser.sees("dialog", &["sharedBuffers added", "postgres/prod.yaml"]).await;
+    assert!(browser.location().await.contains("/apps/postgres?"));
+    browser.misses("dialog", "2GB").await;
+    look("app-review").await;
+    // The page sends the code that it has shown, so one that is out of date approves nothing.
+    let outdated = "(form => (form.dataset.fixed = form.dataset.fixed.replace('@', '@x'), form.requestSubmit()))";
+    browser.eval(&format!("{outdated}(document.forms.decision)")).await;
+    browser.sees("dialog", &["does not match the current review"]).await;
+    browser.click("dialog footer", "", "Reject").await;
+    decide("Reject").await;
+    browser.sees("main", &["rejected by anna"]).await;
+    browser.click(".stages", "", "Offer again").await;
+    browser.confirm("Retry").await;
+    browser.sees(".stages", &["Waits for approval"]).await;
+
+    browser.click("nav.side", "", "Versions").await;
+    browser.click("tr", "cart", "cart").await;
+    browser.sees("main", &["Recent releases"]).await;
+    look("app").await;
+    let prod = ".stages [data-key=prod]";
+    browser.click(prod, "", "Review").await;
+    decide("Approve").await;
+    browser.sees("li", &["prod", "2.1.0", "Served", "Approved by anna"]).await;
+    browser.click(prod, "", "Roll back").await;
+    browser.sees("dialog", &["2.0.4"]).await;
+    look("app-rollback").await;
+    decide("Roll back").await;
+    browser.sees("li", &["prod", "rollback"]).await;
+    browser.click(prod, "", "Freeze").await;
+    decide("Freeze").await;
+    browser.sees(prod, &["Unfreeze"]).await;
+    look("app-frozen").await;
+    browser.click(prod, "", "Unfreeze").await;
+    browser.confirm("Unfreeze").await;
 }

@@ -4,6 +4,7 @@
 
 mod actions;
 mod apps;
+mod bots;
 mod guards;
 mod live;
 mod pictures;

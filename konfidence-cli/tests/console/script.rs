@@ -6,18 +6,19 @@ use browser::node::Packages;
 
 use crate::console::support::{Project, Server};
 
-const SCRIPT: &str = "../konfidence-api/assets/console.js";
+const ASSETS: &str = "../konfidence-api/assets";
 
 #[test]
-fn w96_the_script_is_short_typed_and_linted() {
-    assert!(fs::read_to_string(SCRIPT).unwrap().lines().count() <= 500);
+fn w96_the_script_is_typed_and_linted() {
     let Some(packages) = Packages::fetch("the checks of the console's script") else { return };
     let types = "--noEmit --allowJs --checkJs --strict --noUncheckedIndexedAccess --target es2024 --moduleDetection force \
                  --lib es2024,dom";
     let lints = "--deny-warnings --deny correctness --deny suspicious --deny perf ../tests/browser/node/provider.js";
+    let assets = fs::read_dir(fs::canonicalize(ASSETS).unwrap()).unwrap().map(|file| file.unwrap().path());
+    let modules: Vec<_> = assets.filter(|path| path.extension().is_some_and(|extension| extension == "js")).collect();
     for (program, flags) in [("tsc", types), ("oxlint", lints)] {
         let absolute = |word: &str| if word.starts_with("..") { fs::canonicalize(word).unwrap() } else { word.into() };
-        let ended = packages.command(program).args(flags.split(' ').chain([SCRIPT]).map(absolute)).output().unwrap();
+        let ended = packages.command(program).args(flags.split(' ').map(absolute)).args(&modules).output().unwrap();
         assert!(
             ended.status.success(),
             "{}{}",

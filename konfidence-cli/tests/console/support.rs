@@ -1,6 +1,8 @@
 //! One `konfidence dev` for all tests, in which each has a project of its own.
 
+use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use browser::{Api, Process};
 use serde_json::{Value, json};
@@ -48,6 +50,18 @@ impl Server {
         assert!(reply.status < 300, "{method} {path}: {}", reply.text());
         reply.json()
     }
+}
+
+/// Runs `konfidence try` on a shop with this many apps, of which three wait for prod. Returns it with the console's address.
+pub(crate) async fn shop(home: &Path, apps: usize) -> (Process, String) {
+    let mut command = Command::new("../tests/bench/shop.sh");
+    command.arg(env!("CARGO_BIN_EXE_konfidence")).arg(home).arg(apps.to_string()).env("TMPDIR", home);
+    let mut shop = Process::start(&mut command);
+    for _ in (0..1200).take_while(|_| !shop.output().contains("prepared: ")) {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    let console = shop.after("console: ").await;
+    (shop, console)
 }
 
 /// A project with the flows `menu-to-dev`, which is automatic, and `dev-to-test`, which needs approval.

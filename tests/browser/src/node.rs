@@ -14,6 +14,11 @@ const FILES: [(&str, &str); 2] = [
     ("package-lock.json", include_str!("../node/package-lock.json")),
 ];
 
+const GENERATOR_FILES: [(&str, &str); 2] = [
+    ("package.json", include_str!("../typescript/package.json")),
+    ("package-lock.json", include_str!("../typescript/package-lock.json")),
+];
+
 /// The folder that has the packages in its `node_modules`.
 #[derive(Debug)]
 pub struct Packages(PathBuf);
@@ -21,15 +26,24 @@ pub struct Packages(PathBuf);
 impl Packages {
     /// Installs the packages unless they are in the cache. Without Node, reports that `what` is skipped.
     pub fn fetch(what: &str) -> Option<Self> {
+        Self::install(FILES, what)
+    }
+
+    /// Like [`fetch`](Self::fetch), for the packages that generate and compile a TypeScript client.
+    pub fn fetch_generator(what: &str) -> Option<Self> {
+        Self::install(GENERATOR_FILES, what)
+    }
+
+    fn install(files: [(&str, &str); 2], what: &str) -> Option<Self> {
         if !tools::has(&["node", "npm"], what) {
             return None;
         }
         let mut hash = DefaultHasher::new();
-        FILES.hash(&mut hash);
+        files.hash(&mut hash);
         let folder = tools::cache("tools").expect("a cache").join(format!("npm-{:016x}", hash.finish()));
         let _lock = tools::lock(&folder).expect("the lock of the cache");
         if !folder.join("complete").exists() {
-            for (name, text) in FILES {
+            for (name, text) in files {
                 fs::write(folder.join(name), text).expect("a file in the cache");
             }
             let installed = tools::command("npm").args(["ci", "--ignore-scripts"]).current_dir(&folder).output();

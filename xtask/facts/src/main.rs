@@ -33,6 +33,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "all_definitions": files_of(crds::including_optional())?,
         "specs": crds::including_optional().into_iter().map(|crd| crd.spec).collect::<Vec<_>>(),
         "permissions": rbac::files()?,
+        "openapi": format!("{:#}\n", konfidence_api::openapi_document()),
         "domains": ALL.iter().map(|entry| entry.name).collect::<Vec<_>>(),
         "rules": Rule::ALL.iter().map(|rule| (rule.name(), rule.summary(), rule.page())).collect::<Vec<_>>(),
         "mistakes": Flags::default().assemble(ALL.iter().copied(), &Context::default()).mistakes(),

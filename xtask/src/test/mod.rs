@@ -30,7 +30,7 @@ use clap::{Args, ValueEnum};
 use real_apiserver::tools;
 
 use crate::program;
-use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, packages, rbac, statements};
+use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, openapi, packages, rbac, statements};
 use binaries::{Test, Timing};
 use domain::{Domain, SHORT_SCENARIOS};
 use parts::Part;
@@ -123,6 +123,7 @@ fn check_files(root: &Path, report: &Report) -> TaskResult {
     report.step("guards of the folders", || guards::check(root));
     report.step("book", || book::build(root, true));
     report.step("crds", || crds::run(root, true));
+    report.step("openapi", || openapi::run(root, true));
     report.step("rbac", || rbac::run(root, true));
     report.step("manifests", || manifests::run(root, true));
     report.step("packages", || packages::run(root, true));

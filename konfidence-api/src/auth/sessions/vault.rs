@@ -122,7 +122,7 @@ impl Vault {
     }
 
     async fn read(&self, key: &Key<Secret>) -> Answer<Arc<Secret>> {
-        self.store.get(key).await.map_err(unusable)?.ok_or_else(|| unusable(format!("create the empty Secret {key}")))
+        self.store.get(key).await.map_err(failed)?.ok_or_else(|| unusable(format!("create the empty Secret {key}")))
     }
 
     /// Changes the Secret of the session `id`, unless `change` returns `None`.
@@ -141,11 +141,15 @@ impl Vault {
             }
             match self.store.patch(key, &Patch::new(Version::of(&*secret), json!({"data": data}))).await {
                 Err(StoreError::Conflict { .. }) => {}
-                written => return written.map(|_| Some(result)).map_err(unusable),
+                written => return written.map(|_| Some(result)).map_err(failed),
             }
         }
         Err(unusable(format!("the Secret {key} keeps changing")))
     }
+}
+
+fn failed(error: StoreError) -> Problem {
+    if matches!(error, StoreError::Unavailable { outage: true, .. }) { Problem::outage(error) } else { unusable(error) }
 }
 
 fn unusable(why: impl std::fmt::Display) -> Problem {
