@@ -122,7 +122,7 @@ in_prod v1
 konfidence setup --yes --allow-loosening
 await '^v2$' response prod pay
 await '^pay +v2 +v2 +v2$' status
-konfidence history pay --to prod -o json | grep errors
+kubectl -n "$project-prod-stage" get stage pay -o yaml | grep -F 'web=v2",["errors"]'
 konfidence rollback pay --to prod --version v1 -m "it is slow"
 await '^v1$' response prod pay
 
