@@ -100,6 +100,9 @@ pub struct GitFlow {
     /// Whether a pod has to have run each new version in an earlier stage, unless a person approves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub require_running_pod: bool,
+    /// For an app: whether a person has to approve it if the source has changed configuration with it that this stage lacks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub approve_configuration: bool,
 }
 
 /// The settings of a target that is one app of a repository.
@@ -134,6 +137,10 @@ pub struct GitApp {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2000))]
     pub unmatched: Option<String>,
+    /// The keys and files that are meant to differ between stages, and that a review leaves out. `*` stands for any text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 100), inner(length(min = 1, max = 300)))]
+    pub stage_specific: Vec<String>,
 }
 
 /// One value in a file that holds a component's version.

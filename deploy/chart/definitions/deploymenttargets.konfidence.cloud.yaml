@@ -131,6 +131,16 @@ spec:
                         description: "The Landscape from which the app is promoted. Absent: this is its first stage, whose fields may be marked for other updaters."
                         maxLength: 63
                         type: string
+                      stageSpecific:
+                        description: >-
+                          The keys and files that are meant to differ between stages, and that a review
+                          leaves out. `*` stands for any text.
+                        items:
+                          maxLength: 300
+                          minLength: 1
+                          type: string
+                        maxItems: 100
+                        type: array
                       unmatched:
                         description: "Why `observe` is empty: no object reads the app's files, or several do."
                         maxLength: 2000
@@ -188,6 +198,9 @@ spec:
                       The rules of the flow that leads to the stage. They are checked again before each commit and merge, so a change of them
                       also holds a vector whose promotion has started.
                     properties:
+                      approveConfiguration:
+                        description: "For an app: whether a person has to approve it if the source has changed configuration with it that this stage lacks."
+                        type: boolean
                       requireApproval:
                         description: Whether a person has to have approved it.
                         type: boolean

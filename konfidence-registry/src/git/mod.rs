@@ -193,6 +193,14 @@ impl Git for GitProgram {
         self.on_host(remote, async |host| host.open(branch, message, markdown).await).await
     }
 
+    async fn description(&self, remote: &Remote, number: u64) -> Result<String, GitError> {
+        self.on_host(remote, async |host| host.description(number).await).await
+    }
+
+    async fn set_description(&self, remote: &Remote, number: u64, markdown: &str) -> Result<(), GitError> {
+        self.on_host(remote, async |host| host.set_description(number, markdown).await).await
+    }
+
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
         self.on_host(remote, async |host| host.close(number).await).await
     }

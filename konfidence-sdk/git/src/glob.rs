@@ -75,3 +75,16 @@ pub(crate) fn resolve(folder: &str, path: &str) -> Option<String> {
 pub(crate) fn has_word(path: &str, word: &str) -> bool {
     format!("-{}-", path.replace(['/', '.', '_'], "-")).contains(&format!("-{word}-"))
 }
+
+/// Replaces `word` where no letter or digit stands beside it.
+pub(crate) fn replace_word(text: &str, word: &str, by: &str) -> String {
+    let mut replaced = text.to_owned();
+    for (start, _) in text.rmatch_indices(word) {
+        let end = start + word.len();
+        let is_inside = |letter: char| letter.is_alphanumeric() || "{}".contains(letter);
+        if !text[..start].ends_with(is_inside) && !text[end..].starts_with(is_inside) {
+            replaced.replace_range(start..end, by);
+        }
+    }
+    replaced
+}

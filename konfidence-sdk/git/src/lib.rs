@@ -18,6 +18,7 @@
 //! | `decide` | the rules |
 //! | `all_pull_requests` | the status of the gates on the pull requests of others |
 //! | `new_apps` | the domain that gives new apps their Stages |
+//! | `configuration` | the keys that came with a version in its source, and that the next stage lacks |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
@@ -33,6 +34,7 @@ use konfidence_types::delivery::DeliveredStage;
 
 mod access;
 mod all_pull_requests;
+mod configuration;
 mod decide;
 mod domain;
 mod evidence;

@@ -125,6 +125,19 @@ impl Host<'_> {
         self.parse(&self.write(Method::POST, self.pulls(), body, PullRequests).await?)
     }
 
+    pub(in crate::git) async fn description(&self, number: u64) -> Result<String, GitError> {
+        let request = self.read_pull_request(number, Urgency::Poll).await?;
+        Ok(request["body"].as_str().or(request["description"].as_str()).unwrap_or_default().into())
+    }
+
+    pub(in crate::git) async fn set_description(&self, number: u64, markdown: &str) -> Result<(), GitError> {
+        let (method, body) = match self.provider {
+            Provider::GitLab => (Method::PUT, json!({"description": markdown})),
+            _ => (Method::PATCH, json!({"body": markdown})),
+        };
+        Ok(self.write(method, format!("{}/{number}", self.pulls()), body, PullRequests).await.map(drop)?)
+    }
+
     pub(in crate::git) async fn close(&self, number: u64) -> Result<(), GitError> {
         let (method, body) = match self.provider {
             Provider::GitLab => (Method::PUT, json!({"state_event": "close"})),

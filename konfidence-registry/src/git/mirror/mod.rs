@@ -59,6 +59,8 @@ pub(super) struct Mirror {
     last_lookup: String,
     /// The last history that was read, with its two ends. One commit of a bot can make every app ask for it.
     last_log: Option<([String; 2], Vec<LoggedCommit>)>,
+    /// The commit that was listed last, with all its files. Each app whose version waits asks for its folder there.
+    last_listing: Option<(String, BTreeMap<String, bool>)>,
     /// The object ids and the texts of each path that were read last, newest first. A release reads two versions.
     texts: BTreeMap<String, Vec<(String, String)>>,
     /// The size of the texts that were read and are no longer kept. The clone still has them.
@@ -89,6 +91,7 @@ impl Mirror {
             lookups: BTreeMap::new(),
             last_lookup: String::new(),
             last_log: None,
+            last_listing: None,
             texts: BTreeMap::new(),
             garbage: 0,
             index: history::Index::default(),
@@ -172,9 +175,18 @@ impl Mirror {
     }
 
     pub(super) async fn list(&mut self, commit: &str, folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
-        let entries =
-            self.tree("-zr", commit, &Vec::from_iter(Some(folder).filter(|folder| !folder.is_empty()))).await?;
-        Ok(entries.into_iter().map(|(path, (mode, _))| (path, is_link(&mode))).collect())
+        let listing = if let Some(known) = self.last_listing.take().filter(|(known, _)| known == commit) {
+            known
+        } else {
+            let entries = self.tree("-zr", commit, &[]).await?;
+            (commit.into(), entries.into_iter().map(|(path, (mode, _))| (path, is_link(&mode))).collect())
+        };
+        let (_, files) = self.last_listing.insert(listing);
+        let folder = folder.trim_end_matches('/');
+        let near = files.range(folder.to_owned()..).take_while(|(path, _)| path.starts_with(folder));
+        let below = near
+            .filter(|(path, _)| folder.is_empty() || matches!(path[folder.len()..].chars().next(), None | Some('/')));
+        Ok(below.map(|(path, is_link)| (path.clone(), *is_link)).collect())
     }
 
     fn lookup(&self, commit: &str, path: &str) -> Option<&Lookup> {

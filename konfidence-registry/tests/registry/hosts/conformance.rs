@@ -55,6 +55,10 @@ pub(super) async fn run(git: &GitProgram, main: &Remote) {
 
     let first = propose(git, remote, "konfidence/first", FILES[0]).await;
     let second = propose(git, remote, "konfidence/second", FILES[1]).await;
+    for text in ["<!-- a -->\n\nfirst", "second"] {
+        git.set_description(remote, first.number, text).await.unwrap();
+        eventually(async || git.description(remote, first.number).await, |stored| stored == text).await;
+    }
     let show = async |request: &PullRequest, status: GatesStatus| {
         eventually(async || git.show_status(remote, request, &status).await, |()| true).await;
     };

@@ -27,6 +27,7 @@ pub(super) struct Pull {
     pub(super) base: String,
     pub(super) is_closed: bool,
     pub(super) merge_commit: Option<String>,
+    pub(super) description: Value,
 }
 
 /// One request to the API, with its answer.
@@ -112,7 +113,14 @@ impl Repository {
 
     pub(super) fn open(&mut self, branch: &Value, base: &Value) -> Pull {
         let [branch, base] = [branch, base].map(|name| name.as_str().unwrap().to_owned());
-        self.pulls.push(Pull { number: self.pulls.len() + 1, branch, base, is_closed: false, merge_commit: None });
+        self.pulls.push(Pull {
+            number: self.pulls.len() + 1,
+            branch,
+            base,
+            is_closed: false,
+            merge_commit: None,
+            description: Value::Null,
+        });
         self.pulls[self.pulls.len() - 1].clone()
     }
 

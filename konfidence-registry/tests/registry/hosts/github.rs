@@ -43,6 +43,7 @@ fn mergeable_state(repository: &mut Repository, pull: &Pull) -> &'static str {
 
 fn whole(repository: &mut Repository, pull: &Pull) -> Value {
     let mut answer = listed(repository, pull);
+    answer["body"] = pull.description.clone();
     answer["mergeable"] = true.into();
     answer["mergeable_state"] = mergeable_state(repository, pull).into();
     answer["merged_by"] = json!(pull.merge_commit.as_ref().map(|_| json!({"login": "carla"})));
@@ -63,6 +64,7 @@ fn of_pull(repository: &mut Repository, pull: &Pull, method: &str, rest: &[&str]
     match (method, rest) {
         ("GET", []) => (200, whole(repository, pull)),
         ("PATCH", []) => {
+            repository.pulls[pull.number - 1].description = body.get("body").unwrap_or(&pull.description).clone();
             repository.pulls[pull.number - 1].is_closed = body["state"] == "closed";
             (200, whole(repository, &repository.pulls[pull.number - 1].clone()))
         }

@@ -49,6 +49,7 @@ fn head_pipeline(repository: &mut Repository, pull: &Pull) -> Value {
 
 fn whole(repository: &mut Repository, pull: &Pull) -> Value {
     let mut answer = listed(repository, pull);
+    answer["description"] = pull.description.clone();
     answer["head_pipeline"] = head_pipeline(repository, pull);
     answer["detailed_merge_status"] = match answer["head_pipeline"]["status"].as_str().unwrap() {
         _ if repository.is_behind(pull) => "need_rebase",
@@ -80,6 +81,8 @@ fn of_pull(repository: &mut Repository, pull: &Pull, method: &str, rest: &[&str]
         ("GET", ["approvals"]) => (200, json!({"approvals_left": u8::from(repository.settings.lacks_review)})),
         ("POST", ["notes"]) => (201, json!({})),
         ("PUT", []) => {
+            repository.pulls[pull.number - 1].description =
+                body.get("description").unwrap_or(&pull.description).clone();
             repository.pulls[pull.number - 1].is_closed = body["state_event"] == "close";
             (200, found)
         }

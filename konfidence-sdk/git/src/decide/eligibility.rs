@@ -28,7 +28,12 @@ const MAX_REPEATED: usize = 6;
 
 /// Returns the histories as the Stages have recorded them.
 pub(super) fn recorded_histories(view: &View) -> Histories {
-    Histories { own: view.history(), earlier: earlier_histories(view, usize::MAX), fault: view.source.fault.clone() }
+    Histories {
+        own: view.history(),
+        earlier: earlier_histories(view, usize::MAX),
+        fault: view.source.fault.clone(),
+        configuration: Vec::from_iter(Ledger::of(&*view.stage).configuration),
+    }
 }
 
 fn earlier_histories(view: &View, count: usize) -> Vec<(String, VersionHistory)> {
@@ -101,6 +106,7 @@ fn candidate(
             source: view.source_name().map(str::to_owned),
             requires_approval: flow.require_approval,
             requires_running_pod: flow.require_running_pod,
+            approves_configuration: flow.approve_configuration,
         },
         // A pull request that has stayed open has no allowance of its own. That of the vector behind it shows the same gates.
         is_gated: !view.is_active(id) && !Allowance::lets_begin(&*view.stage, &view.wanted.id, now),

@@ -121,6 +121,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
     }
     let may_read_more = recorded.own.is_cut && !recorded.own.is_deep;
     let same_branch = view.source.branches.iter().filter(|earlier| earlier.remote == question.remote);
+    let is_going_back = question.pending.as_ref().is_some_and(|pending| pending.release.goes_back);
     let exchange = Exchange {
         revisions,
         applied_paths: if history_since.is_some() { suspects::applied_paths(view) } else { BTreeSet::new() },
@@ -131,6 +132,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         known: view.record.committed.as_ref().map(|it| (it.commit.clone(), it.values.clone())),
         needed: if may_read_more { forms::of(view).needed_versions(view) } else { Vec::new() },
         depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
+        sides: if is_going_back { None } else { view.source.sides.clone() },
         recorded,
         max_age,
         now,

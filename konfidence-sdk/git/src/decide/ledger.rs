@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::configuration::Comparison;
 use konfidence_sdk_core::internal::marks::holds::{HELD, Hold};
 use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger};
 use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
@@ -16,6 +18,7 @@ use konfidence_types::git::GitField;
 use super::watching::{Watch, with_all_components};
 use super::{eligibility, forms};
 use crate::evidence::ReleaseCheck;
+use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::image_name;
 use crate::record::Record;
@@ -29,11 +32,15 @@ pub(super) fn write(
     view: &View,
     watch: Option<&Watch>,
     hold: Option<&Hold>,
+    answer: Option<&Answer>,
     now: Timestamp,
 ) -> (Option<Step<GitReleases>>, bool) {
     let stage = &*view.stage;
     let stored = Ledger::of(stage);
-    let ledger = updated(view, &view.record, watch, now).filter(|ledger| *ledger != stored);
+    let configuration = configuration(view, &stored, answer, now);
+    let ledger = updated(view, &view.record, watch, now)
+        .map(|ledger| Ledger { configuration, ..ledger })
+        .filter(|ledger| *ledger != stored);
     let history =
         eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
     if ledger.is_none() && history.is_none() && stage.value(&HELD).as_ref() == hold {
@@ -48,6 +55,18 @@ pub(super) fn write(
         stage.put(&HELD, hold);
     });
     (Some(Step::write(Action::NoteGit, write)), is_urgent)
+}
+
+/// Returns the list of configuration that `answer` has read, or else the stored one (V70).
+fn configuration(view: &View, stored: &Ledger, answer: Option<&Answer>, now: Timestamp) -> Option<Comparison> {
+    view.source.sides.as_ref()?;
+    let Some(reading) = answer.and_then(|answer| answer.readings.configuration.as_ref()) else {
+        return stored.configuration.clone();
+    };
+    let mut comparison = reading.comparison.clone()?.after(stored.configuration.as_ref());
+    // An approval has only whole seconds, so one from just before this write must not seem to follow it.
+    comparison.since.get_or_insert(to_the_second(after(now, SignedDuration::from_secs(1))));
+    Some(comparison)
 }
 
 /// Returns the ledger that follows from `record`. `None`: git has no readable versions.

@@ -6,6 +6,7 @@ use konfidence_types::delivery::DeliveredStage;
 use kube::ResourceExt;
 use serde_json::json;
 
+use crate::exchange::description::section;
 use crate::fields;
 use crate::load::View;
 use crate::record::{Phase, Record, Release};
@@ -60,5 +61,10 @@ pub(super) fn description(view: &View, record: &Record, release: &Release, now: 
     target.ledger = super::ledger::updated(view, record, None, now)?;
     let others: Vec<_> =
         view.siblings.iter().filter_map(|sibling| place(&sibling.name, sibling.stage.as_ref()?)).collect();
-    Some(review(view.promotion.as_ref()?, &target, &Vec::from_iter(&others), None, now).markdown())
+    let mut review = review(view.promotion.as_ref()?, &target, &Vec::from_iter(&others), None, now);
+    if view.source.sides.is_none() || release.goes_back {
+        return Some(review.markdown());
+    }
+    review.drop_configuration(&target);
+    Some(format!("{}\n\n{}", section(""), review.markdown()))
 }

@@ -11,7 +11,7 @@ use konfidence_types::git::GitField;
 
 use super::{Exchange, Question};
 use crate::record::Pending;
-use crate::{Files, Git, GitError, HistoryRequest, HistoryStart, Remote, fields};
+use crate::{Files, Git, GitError, HistoryRequest, HistoryStart, Remote, configuration, fields};
 
 /// The place of one stage in git.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +47,7 @@ pub(crate) struct Readings {
     earlier: BTreeMap<String, Arc<Reading>>,
     /// Why one is missing.
     fault: Option<String>,
+    pub(crate) configuration: Option<configuration::Reading>,
 }
 
 impl Readings {
@@ -61,6 +62,8 @@ impl Readings {
                 *history = VersionHistory { upstream, ..VersionHistory::clone(&reading.history) };
             }
         }
+        let fresh = self.configuration.as_ref().and_then(|reading| reading.comparison.clone());
+        recorded.configuration.extend(fresh.map(|fresh| fresh.after(recorded.configuration.first())));
         recorded.fault = recorded.fault.or(self.fault.clone());
         recorded
     }
@@ -176,7 +179,17 @@ impl Exchange {
                 Err(why) => readings.fault = Some(why.to_string()),
             }
         }
+        if let Some(sides) = &self.sides {
+            let heads = self.head_of(git, &sides.source.remote, head).await.map(|source| [source, head.into()]);
+            let last = last.and_then(|last| last.configuration.as_ref());
+            readings.configuration = Some(Box::pin(sides.read(git, heads, last)).await);
+        }
         readings
+    }
+
+    /// Returns the head of an earlier stage's branch, which may be our own.
+    async fn head_of(&self, git: &dyn Git, remote: &Remote, own_head: &str) -> Result<String, GitError> {
+        if *remote == self.question.remote { Ok(own_head.into()) } else { git.head(remote, self.max_age).await }
     }
 
     async fn read_earlier(
@@ -187,8 +200,7 @@ impl Exchange {
         last: Option<&Arc<Reading>>,
     ) -> Result<Arc<Reading>, GitError> {
         let Branch { stage, remote, fields } = branch;
-        let head =
-            if *remote == self.question.remote { own_head.into() } else { git.head(remote, self.max_age).await? };
+        let head = self.head_of(git, remote, own_head).await?;
         let recorded = self.recorded.earlier.iter().find(|(name, _)| name == stage).map(|(_, history)| history.clone());
         let recorded = VersionHistory { upstream: Vec::new(), ..recorded.unwrap_or_default() };
         Reader { git, remote, fields, head: &head, needed: &[] }.read(&recorded, last).await

@@ -1,5 +1,6 @@
 //! The requests to the repository that a record calls for. They run in the background, and are safe to repeat.
 
+pub(crate) mod description;
 mod history;
 mod inputs;
 mod merging;
@@ -21,6 +22,7 @@ pub(crate) use origin::Origin;
 pub(crate) use proposal::{Proposal, is_open};
 pub(crate) use turns::Turns;
 
+use crate::configuration::Sides;
 use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::record::{Baseline, Pending, Phase};
@@ -64,6 +66,8 @@ pub struct Exchange {
     pub(crate) recorded: Histories,
     /// The versions that the next stages have, and that the stage's own history should reach back to.
     pub(crate) needed: Vec<Versions>,
+    /// The stages whose configuration is compared. `None`: there is no source, or a revert must not wait for that.
+    pub(crate) sides: Option<Arc<Sides>>,
     /// The answer of the last run, from which this one takes what cannot have changed.
     pub(crate) last: Option<Arc<Answer>>,
     /// The files of the earlier stages, whose versions have allowed the pending commit.
@@ -148,6 +152,7 @@ impl Exchange {
                 !has_arrived && may_have_arrived && self.has_passed_through(git, pending, &answer.head).await;
         }
         answer.readings = self.read_histories(git, &answer.head).await;
+        self.describe(git, &mut answer).await;
         if let Some(origin) = answer.origin.as_mut().filter(|origin| origin.merged_by.is_none()) {
             origin.merged_by = self.merged_by(git, &answer.readings).await;
         }

@@ -122,6 +122,7 @@ mod tests {
             recorded: Histories::default(),
             needed: Vec::new(),
             depends_on: Vec::new(),
+            sides: None,
             last: None,
             max_age: Duration::ZERO,
             now: jiff::Timestamp::UNIX_EPOCH,

@@ -20,6 +20,8 @@ pub(crate) struct Proposal {
     pub(super) content: Option<Content>,
     /// The status that its head is known to have.
     shown: Option<GatesStatus>,
+    /// The list of configuration that its description is known to have.
+    pub(super) described: Option<String>,
     /// Whether the host can lose that status while the head stays.
     may_lose_status: bool,
     /// Whether our other pull requests wait for this one (V51).
@@ -54,7 +56,7 @@ impl Proposal {
 
     pub(crate) fn new(request: PullRequest) -> Self {
         let (is_deleted, pushed, content, shown, may_lose_status, has_turn, remark) = Default::default();
-        Self { request, is_deleted, pushed, content, shown, may_lose_status, has_turn, remark }
+        Self { request, is_deleted, pushed, content, shown, may_lose_status, has_turn, remark, described: None }
     }
 }
 
@@ -100,7 +102,8 @@ impl Exchange {
         let last = self.last.as_ref().and_then(|last| last.proposal.as_ref());
         let known = last.filter(|last| last.request.number == request.number && last.request.head == request.head);
         let (content, shown) = known.map(|last| (last.content, last.shown.clone())).unwrap_or_default();
-        Proposal { content, shown, ..Proposal::new(request) }
+        let described = known.and_then(|last| last.described.clone());
+        Proposal { content, shown, described, ..Proposal::new(request) }
     }
 
     /// Closes the pull request, if there is one.
@@ -132,8 +135,9 @@ impl Exchange {
             }
             (None, None) => {
                 let pushed = self.push(git, pending).await?;
-                let opened =
-                    git.open_with_description(remote, &pending.branch, &pending.message, &pending.description).await?;
+                let opened = git
+                    .open_with_description(remote, &pending.branch, &pending.message, &self.first_description(pending))
+                    .await?;
                 return Ok(Proposal {
                     pushed,
                     ..Proposal::new(PullRequest { state: PullRequestState::Open, ..opened })

@@ -10,7 +10,7 @@ use super::path::join;
 const SELECTORS: [&str; 5] = ["name", "chart", "path", "repoURL", "ref"];
 
 /// Returns the key and the value by which an element of a list is found.
-pub(super) fn selector(element: &Node) -> Option<(&str, &str)> {
+pub(crate) fn selector(element: &Node) -> Option<(&str, &str)> {
     SELECTORS.iter().find_map(|key| Some((*key, element.get(key)?.text()?)))
 }
 

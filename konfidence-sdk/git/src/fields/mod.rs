@@ -141,6 +141,17 @@ pub(crate) fn versions_in(fields: &[GitField], files: &Files) -> Versions {
     names.filter(is_whole).filter_map(|name| Some((name.clone(), version_of(fields, name, &values)?))).collect()
 }
 
+/// Returns the `text` of a file with one word in place of each version, so that only its other changes show.
+pub(crate) fn without_versions(fields: &[GitField], file: &str, text: &str) -> String {
+    let mut text = text.to_owned();
+    for field in fields.iter().filter(|field| field.file == file) {
+        if let Ok(place) = locate(field, &text) {
+            text.replace_range(place.span, "VERSION");
+        }
+    }
+    text
+}
+
 /// Returns the files that hold the fields.
 pub(crate) fn files(fields: &[GitField]) -> Vec<String> {
     Vec::from_iter(fields.iter().map(|field| field.file.clone()).collect::<BTreeSet<_>>())

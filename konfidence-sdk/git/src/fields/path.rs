@@ -17,7 +17,7 @@ pub(crate) fn keys(path: &str) -> Vec<String> {
 }
 
 /// Returns the path of `key` in the map at `path`.
-pub(super) fn join(path: &str, key: &str) -> String {
+pub(crate) fn join(path: &str, key: &str) -> String {
     let quote = if key.contains(['.', '[', ']']) { "\"" } else { "" };
     [path, if path.is_empty() { "" } else { "." }, quote, key, quote].concat()
 }

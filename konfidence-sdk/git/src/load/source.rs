@@ -13,6 +13,7 @@ use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
 use super::{Read, Sibling, View};
+use crate::configuration::Sides;
 use crate::exchange::Branch;
 use crate::fault::Fault;
 use crate::grants::Grants;
@@ -36,7 +37,9 @@ pub(crate) struct Source {
     pub(crate) is_connecting: bool,
     /// The places in git of the source, and of the stages before it.
     pub(crate) branches: Vec<Branch>,
-    /// Why one of those is missing.
+    /// For an app: the two stages whose configuration is compared. Unlike the rest, this is there before a version is promoted.
+    pub(crate) sides: Option<Arc<Sides>>,
+    /// Why one of the branches is missing.
     pub(crate) fault: Option<String>,
     /// The promotion that has offered the held vector again, if a person has rejected that.
     pub(crate) rejected: Option<Arc<Strict<VectorPromotion>>>,
@@ -77,7 +80,7 @@ pub(super) async fn load(
     view: &View,
     grants: &Grants,
 ) -> Result<Source, StoreError> {
-    let mut source = Source::default();
+    let mut source = Source { sides: sides(view, grants).map(Arc::new), ..Source::default() };
     if !view.has_candidate() {
         return Ok(source);
     }
@@ -97,6 +100,20 @@ pub(super) async fn load(
         }
     }
     Ok(source)
+}
+
+fn sides(view: &View, grants: &Grants) -> Option<Sides> {
+    Some(Sides {
+        stage_specific: view.target.app.as_ref()?.stage_specific.clone(),
+        source: branch_of(view.earlier_stages().next()?, grants).ok()?,
+        target: Branch {
+            stage: view.landscape.clone(),
+            remote: view.remote.clone().ok()?,
+            fields: view.target.fields.clone(),
+        },
+        stages: grants.others.keys().chain([&view.landscape]).cloned().collect(),
+        app: view.stage.name_any(),
+    })
 }
 
 fn branch_of(stage: &Sibling, grants: &Grants) -> Result<Branch, Fault> {

@@ -22,6 +22,7 @@ struct Repository {
     log: BTreeMap<String, (LoggedCommit, String)>,
     heads: BTreeMap<String, String>,
     pull_requests: BTreeMap<String, PullRequest>,
+    descriptions: BTreeMap<u64, String>,
 }
 
 impl Repository {
@@ -148,6 +149,26 @@ impl Git for MemoryGit {
         let number = repository.pull_requests.len() as u64 + 1;
         let request = PullRequest::new(number, format!("{}/pulls/{number}", remote.url), head, PullRequestState::Open);
         Ok(repository.pull_requests.entry(branch.into()).or_insert(request).clone())
+    }
+
+    async fn open_with_description(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        message: &str,
+        markdown: &str,
+    ) -> Result<PullRequest, GitError> {
+        let request = self.open(remote, branch, message).await?;
+        self.set_description(remote, request.number, markdown).await.map(|()| request)
+    }
+
+    async fn description(&self, _: &Remote, number: u64) -> Result<String, GitError> {
+        Ok(self.lock().descriptions.get(&number).cloned().unwrap_or_default())
+    }
+
+    async fn set_description(&self, _: &Remote, number: u64, markdown: &str) -> Result<(), GitError> {
+        self.lock().descriptions.insert(number, markdown.into());
+        Ok(())
     }
 
     async fn close(&self, _: &Remote, number: u64) -> Result<(), GitError> {

@@ -215,6 +215,16 @@ pub trait Git: Send + Sync + 'static {
         self.open(remote, branch, message).await
     }
 
+    /// Returns the description of a pull request. The default is empty, and the rules then leave it alone.
+    async fn description(&self, _remote: &Remote, _number: u64) -> Result<String, GitError> {
+        Ok(String::new())
+    }
+
+    /// Replaces the description of a pull request.
+    async fn set_description(&self, remote: &Remote, _number: u64, _markdown: &str) -> Result<(), GitError> {
+        Err(GitError::Refused(format!("the pull requests of {} cannot be edited", remote.url)))
+    }
+
     /// Adds a comment to a pull request.
     async fn comment(&self, remote: &Remote, _number: u64, _text: &str) -> Result<(), GitError> {
         Err(GitError::Refused(format!("the pull requests of {} take no comments", remote.url)))

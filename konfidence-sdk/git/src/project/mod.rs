@@ -41,6 +41,7 @@ pub mod internal {
     pub use super::apps::*;
     pub use super::host::{BranchRules, HostFinding, HostSetup};
     pub use super::repository::{close_pull_request, examine_host, prove, prove_access, remarks_on_host, secret_with};
+    pub use crate::configuration::text::{ChangedKey, Configuration, configuration_lines};
     pub use crate::new_apps::APPS_JOINED;
     /// Its name in earlier releases.
     pub use crate::review::LandscapeStage as Placed;

@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use konfidence_sdk_core::internal::eligibility::{self, Candidate, Effect, SourceHealth, tags};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::apps::IN_GIT;
+use konfidence_sdk_core::internal::marks::configuration::{Comparison, id};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
 use konfidence_sdk_core::internal::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
@@ -24,7 +25,11 @@ pub(crate) use links::{filled_url, is_link};
 pub use runs::Run;
 pub(crate) use runs::of as run_of;
 use serde::Serialize;
-pub(crate) use text::without_references;
+pub(crate) use text::{code, without_references};
+
+use crate::configuration::text::Configuration;
+
+const LATER_CONFIGURATION: &str = "configuration that a stage has got after this version";
 
 /// A Stage in its Landscape.
 pub struct LandscapeStage {
@@ -73,6 +78,8 @@ pub struct Review {
     pub runs: Vec<Run>,
     /// What was not examined.
     pub not_examined: Vec<String>,
+    /// The configuration that came with it, and that the target lacks. `None`: that was not compared, which for an app takes one poll.
+    pub configuration: Option<Configuration>,
 }
 
 impl Review {
@@ -82,6 +89,14 @@ impl Review {
     pub fn is_named_by(&self, version: &str) -> bool {
         let is_only_change = matches!(self.changes.as_deref(), Some([only]) if only.to.as_deref() == Some(version));
         self.version == version || (is_only_change && self.warnings.is_empty())
+    }
+
+    /// Removes all sentences about configuration, for a pull request that has a list which stays up to date.
+    pub(crate) fn drop_configuration(&mut self, target: &LandscapeStage) {
+        let of_list = target.ledger.configuration.as_ref().and_then(|list| list.warning(&self.stage));
+        let dropped: Vec<_> = self.runs.iter().filter_map(of_files).chain(of_list).collect();
+        self.warnings.retain(|warning| !dropped.contains(warning));
+        self.not_examined.retain(|text| text != LATER_CONFIGURATION);
     }
 }
 
@@ -96,6 +111,8 @@ pub fn review(
     let vector = &promotion.spec.vector;
     let ledgers: Vec<_> = [target].iter().chain(others).map(|landscape_stage| &landscape_stage.ledger).collect();
     let next = ledgers.iter().find_map(|ledger| ledger.versions(vector)).or(read);
+    let list = next.as_ref().and_then(|next| configuration_of(promotion, next, target));
+    let keys = list.filter(|list| list.total > 0);
     let mut changes = target.ledger.present().zip(next).map(|(present, next)| committed_changes(&present, &next));
     for change in changes.iter_mut().flatten() {
         change.link = links::of(change, &ledgers);
@@ -106,12 +123,20 @@ pub fn review(
     let mut warnings = of_versions(promotion, known, target, others);
     // The other warnings of a run may name its duration, which would change the code every minute.
     let failures = runs.iter().filter(|run| run.has_failed).map(|run| &run.stage);
-    let shown: String = warnings.iter().chain(failures).flat_map(|text| [" ", text]).collect();
-    warnings.extend(runs.iter().flat_map(of_run));
+    let shown: String =
+        warnings.iter().chain(failures).chain(keys.map(|list| &list.digest)).flat_map(|text| [" ", text]).collect();
+    warnings
+        .extend(runs.iter().filter(|run| run.has_failed).map(|run| format!("in {}, it {}", run.stage, run.outcome)));
+    warnings.extend(keys.and_then(|list| list.warning(&target.landscape)));
+    if list.is_none_or(|list| list.gap.is_some()) {
+        warnings.extend(runs.iter().filter_map(of_files));
+    }
 
     let mut not_examined = vec!["the impact on the cluster, because no manifest was rendered".to_owned()];
     not_examined.extend(changes.is_none().then(|| "its versions, because no stage has a record of them".into()));
-    not_examined.extend((!runs.is_empty()).then(|| "configuration that a stage has got after this version".into()));
+    not_examined.extend((!runs.is_empty() && list.is_none()).then(|| LATER_CONFIGURATION.into()));
+    not_examined
+        .extend(list.and_then(|list| list.gap.as_ref()).map(|gap| format!("some configuration, because {gap}")));
     let unread = runs.iter().filter(|run| !run.has_all_commits);
     not_examined.extend(unread.map(|run| format!("some commits in {}, of which there is no record", run.stage)));
     let own_version = split_vector(vector).map_or(&**vector, |(_, version)| version);
@@ -135,7 +160,20 @@ pub fn review(
         warnings,
         runs,
         not_examined,
+        configuration: list.map(Configuration::of),
     }
+}
+
+/// Returns the target's list of configuration, if that was made for what it has now and for the `next` versions.
+fn configuration_of<'a>(
+    promotion: &VectorPromotion,
+    next: &Versions,
+    target: &'a LandscapeStage,
+) -> Option<&'a Comparison> {
+    let list = target.ledger.configuration.as_ref()?;
+    let is_from_source = promotion.spec.source.landscape.as_ref() == Some(&list.source) && !promotion.has(&ROLLBACK);
+    (is_from_source && list.replaces == id(&target.ledger.present()?) && list.covers.contains(&id(next)))
+        .then_some(list)
 }
 
 /// A bare tag would also approve a rebuilt image, a second change, or the loss of a hotfix that came after the approver's look (V43).
@@ -222,10 +260,10 @@ fn of_change(Change { component, from, to, .. }: &Change, ledger: &Ledger) -> im
         .chain(tags::against_change(component, from, to).filter(|_| from != to))
 }
 
-fn of_run(run: &Run) -> impl Iterator<Item = String> {
+/// Names the files that have changed with a version, for a review that has no list of keys.
+fn of_files(run: &Run) -> Option<String> {
     let files = first_of(&run.config, 5, ", ");
-    let config =
-        format!("the configuration of {} has changed too, and this promotion does not carry that: {files}", run.stage);
-    let failure = run.has_failed.then(|| format!("in {}, it {}", run.stage, run.outcome));
-    failure.into_iter().chain((!run.config.is_empty()).then_some(config))
+    (!run.config.is_empty()).then(|| {
+        format!("the configuration of {} has changed too, and this promotion does not carry that: {files}", run.stage)
+    })
 }

@@ -59,8 +59,14 @@ impl Review {
 /// Returns a code span, in which a host neither formats, nor links, nor mentions.
 ///
 /// A squash may copy the description into its commit, where a bot's `[skip ci]` would count.
-fn code(text: &str) -> String {
-    let inert = without_references(&OneLine(text).to_string()).replace('`', "'").replace('[', "(").replace(']', ")");
+pub(crate) fn code(text: &str) -> String {
+    let text = without_references(&OneLine(text).to_string()).replace('`', "'");
+    let may_skip_ci = |inside: &str| {
+        inside.contains(' ')
+            || ["skip", "no_ci"].iter().any(|word| inside.to_lowercase().contains(word) && !inside.contains('='))
+    };
+    let has_directive = text.split('[').skip(1).filter_map(|rest| rest.split(']').next()).any(may_skip_ci);
+    let inert = if has_directive { text.replace('[', "(").replace(']', ")") } else { text };
     format!("`{}`", if inert.is_empty() { " " } else { &inert })
 }
 

@@ -10,6 +10,7 @@ use kube::Resource;
 use super::Consent;
 use crate::internal::marks::Marked;
 use crate::internal::marks::apps::{IN_GIT, InGit};
+use crate::internal::marks::configuration::Comparison;
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::version_history::VersionHistory;
 use crate::internal::versions::{Versions, committed_changes};
@@ -43,6 +44,7 @@ pub struct Settings {
     pub source: Option<String>,
     pub requires_approval: bool,
     pub requires_running_pod: bool,
+    pub approves_configuration: bool,
 }
 
 /// What the source shows of a candidate. A cause comes with the time at which it began, once that is recorded.
@@ -73,6 +75,8 @@ pub struct Histories {
     pub earlier: Vec<(String, VersionHistory)>,
     /// Why they may lack the last commits.
     pub fault: Option<String>,
+    /// The configuration that the stage lacks: as its Stage shows that, and then as git has it now.
+    pub configuration: Vec<Comparison>,
 }
 
 impl Candidate {
@@ -97,7 +101,7 @@ impl Candidate {
             ..Self::default()
         };
         let earlier = vec![(source_name.into(), VersionHistory::of(source))];
-        Some((candidate, Histories { own: VersionHistory::of(stage), earlier, fault: None }))
+        Some((candidate, Histories { own: VersionHistory::of(stage), earlier, ..Histories::default() }))
     }
 }
 

@@ -79,6 +79,7 @@ pub fn objections(candidate: &Candidate, histories: &Histories) -> Vec<Objection
         all.extend(of_settings(candidate));
         all.extend(history::of_changes(candidate, histories, &changes));
         all.extend(of_source(candidate, &changes));
+        all.extend(of_configuration(candidate, histories));
     }
     all.sort_by_key(|objection| std::cmp::Reverse(objection.effect));
     all
@@ -98,6 +99,19 @@ fn of_settings(candidate: &Candidate) -> Option<Objection> {
     candidate
         .lacks_votes
         .then(|| Objection::new(Effect::Held, format!("{stage} now requires further votes")).with_key("votes"))
+}
+
+/// Holds a version that came with configuration which the stage lacks, until a person has approved it with that list (V73).
+fn of_configuration(candidate: &Candidate, histories: &Histories) -> Option<Objection> {
+    if !candidate.settings.approves_configuration {
+        return None;
+    }
+    histories.configuration.iter().rev().find_map(|comparison| {
+        let key = format!("configuration:{}", comparison.digest);
+        let is_approved = candidate.consent.covers(&key) || candidate.consent.covers_state(&key, comparison.since);
+        let warning = comparison.warning(&candidate.stage)?;
+        (!is_approved).then(|| Objection::new(Effect::Held, warning).with_key(key))
+    })
 }
 
 /// Holds a version that fails in its source, cannot be seen there, or has never had a pod (V46, V49).

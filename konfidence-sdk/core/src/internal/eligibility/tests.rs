@@ -43,7 +43,7 @@ impl Case {
             ..Candidate::default()
         };
         let earlier = vec![("staging".into(), history("12")), ("dev".into(), history("12"))];
-        let mut case = Self { candidate, histories: Histories { own: history("1"), earlier, fault: None } };
+        let mut case = Self { candidate, histories: Histories { own: history("1"), earlier, ..Histories::default() } };
         change(&mut case);
         case
     }

@@ -11,6 +11,7 @@ use kube::Resource;
 use serde::{Deserialize, Serialize};
 
 use super::Marked;
+use super::configuration::Comparison;
 use crate::internal::versions::{Versions, committed_changes};
 
 /// Stage: written by the domain `git`.
@@ -46,6 +47,9 @@ pub struct Ledger {
     /// By `COMPONENT=TAG`, the page of the commit that the image's labels name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sources: BTreeMap<String, String>,
+    /// The configuration that came with the source's newer versions. `None`: there are none, or they were not compared yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub configuration: Option<Comparison>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

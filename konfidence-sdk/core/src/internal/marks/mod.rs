@@ -35,6 +35,7 @@
 #![cfg_attr(not(feature = "policy"), allow(dead_code))]
 
 pub mod apps;
+pub mod configuration;
 pub mod holds;
 pub mod incidents;
 pub mod journal;

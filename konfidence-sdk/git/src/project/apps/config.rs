@@ -64,6 +64,9 @@ stage_entry!(AppsStage {
     /// The checks that a version has to pass here before it becomes active.
     #[serde(default)]
     checks: Vec<CheckEntry>,
+    /// Whether a version needs an approval if the source has changed configuration with it that this stage lacks.
+    #[serde(default)]
+    approve_configuration: bool,
 } approval: "Whether a person approves each version. Absent: yes, unless a person merges its pull request.");
 
 /// Refuses a gate whose value was left empty, which would otherwise mean no gate.
@@ -111,6 +114,12 @@ impl File {
             return Err(Mistake::new(place, "a stage may have 16 clusters; split it"));
         }
         target.app.get_or_insert_default().clusters.clone_from(&stage.cluster);
+        let flow = target.flow.get_or_insert_default();
+        flow.approve_configuration = stage.approve_configuration;
+        if flow.approve_configuration && flow.source.is_none() {
+            let why = "the first stage has no source to compare with; move this to a later stage";
+            return Err(Mistake::new(format!("stages.{name}.approveConfiguration"), why));
+        }
         let gates = Gates {
             approvals: stage.approvals,
             soak: stage.soak,

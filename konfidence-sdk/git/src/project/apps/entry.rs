@@ -45,6 +45,10 @@ pub(super) struct AppsEntry {
     pub(super) skip_missing_stages: bool,
     /// The page with the changes of an app's source code, such as `https://github.com/acme/{app}/compare/{from}...{to}`.
     pub(super) changes: Option<String>,
+    /// The keys and files that are meant to differ between stages, and that a review leaves out. `*` stands for any text.
+    #[serde(default, deserialize_with = "read_names")]
+    #[schemars(with = "Names")]
+    pub(super) stage_specific: Vec<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -189,6 +193,12 @@ impl AppsEntry {
         {
             let remedy = "write an https:// URL of at most 400 characters, with no other placeholder than {app}, {component}, {from} and {to}";
             return Err(Mistake::new(format!("{place}.changes"), remedy));
+        }
+        let is_usable = |key: &String| (1..=300).contains(&key.len()) && key.matches('*').count() <= MAX_WILDCARDS;
+        if self.stage_specific.len() > 100 || !self.stage_specific.iter().all(is_usable) {
+            let remedy =
+                format!("write at most 100 keys, each with 1 to 300 characters and at most {MAX_WILDCARDS} stars");
+            return Err(Mistake::new(format!("{place}.stageSpecific"), remedy));
         }
         for (index, field) in self.fields.iter().enumerate() {
             field.check(self.name.is_some()).map_err(|why| Mistake::new(format!("{place}.fields[{index}]"), why))?;

@@ -240,6 +240,7 @@ impl Expansion<'_> {
             let settings = target.app.get_or_insert_default();
             settings.source = source;
             settings.read_only = is_read_only;
+            settings.stage_specific = entry.stage_specific.iter().map(|key| key.replace(glob::APP, app)).collect();
             settings.changes = entry.changes.as_ref().map(|url| url.replace(crate::glob::APP, app));
             if target.fields.len() > MAX_FIELDS {
                 return Err(format!("it has more than {MAX_FIELDS} fields in {}; split it", environment.name));

@@ -19,6 +19,7 @@ use super::Environment;
 use crate::load::source::named_by;
 use crate::observe::apps::{OWN_CLUSTER, clusters_of};
 use crate::project::config::require_name;
+use crate::project::stages::rules_of;
 
 // The limits of a StagePolicy.
 const MAX_APPROVALS: i32 = 32;
@@ -265,6 +266,7 @@ impl Environment {
             };
             keys.push(format!("{}: {value}", gate.name));
         }
+        keys.extend(rules_of(&self.target).approve_configuration.then(|| "approveConfiguration: true".into()));
         keys.join(", ")
     }
 }

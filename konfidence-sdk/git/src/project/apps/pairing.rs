@@ -10,6 +10,7 @@ use crate::Files;
 use crate::fields::discover::plain_name;
 use crate::fields::path;
 use crate::fields::{self, form};
+use crate::glob::replace_word;
 use crate::glob::{self, APP};
 use crate::project::proposal::overrides;
 
@@ -72,19 +73,6 @@ impl Found {
         };
         Some(plain_name(&image[image.rmatch_indices('/').nth(1).map_or(0, |(slash, _)| slash)..]))
     }
-}
-
-/// Replaces `word` where no letter or digit stands beside it.
-pub(super) fn replace_word(text: &str, word: &str, by: &str) -> String {
-    let mut replaced = text.to_owned();
-    for (start, _) in text.rmatch_indices(word) {
-        let end = start + word.len();
-        let is_inside = |letter: char| letter.is_alphanumeric() || "{}".contains(letter);
-        if !text[..start].ends_with(is_inside) && !text[end..].starts_with(is_inside) {
-            replaced.replace_range(start..end, by);
-        }
-    }
-    replaced
 }
 
 fn grouped(all: Vec<Found>, key: impl Fn(&Found) -> String) -> Vec<Vec<Found>> {

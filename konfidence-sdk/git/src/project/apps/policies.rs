@@ -167,6 +167,19 @@ impl GateChanges {
     }
 }
 
+/// Says how a stage would ask for fewer approvals of configuration than it has (V73).
+fn loosened_review(old: &GitTarget, new: &GitTarget) -> Option<String> {
+    if !rules_of(old).approve_configuration {
+        return None;
+    }
+    if !rules_of(new).approve_configuration {
+        return Some("loses approveConfiguration".into());
+    }
+    let known = &old.app.as_ref()?.stage_specific;
+    let added: Vec<_> = new.app.as_ref()?.stage_specific.iter().filter(|key| !known.contains(key)).collect();
+    (!added.is_empty()).then(|| format!("no longer asks for an approval of {}", list(&added, ", ")))
+}
+
 impl Expansion<'_> {
     /// Compares the file's gates with the project's `live` policies.
     ///
@@ -226,6 +239,9 @@ impl Expansion<'_> {
                     .loosened
                     .push(format!("{stage} loses all gates, because a comment now marks it for another updater"));
             }
+            let loosened = recorded.get(&stage.to_string()).and_then(|stored| loosened_review(stored, &stage.target));
+            let loosened = loosened.map(|how| format!("{} {how}", stage.environment.name));
+            changes.loosened.extend(loosened.filter(|sentence| !changes.loosened.contains(sentence)));
             let mut soaks =
                 stage.environment.policy.iter().flat_map(|policy| &policy.gates).flat_map(|gate| &gate.served_in);
             if let Some(soak) =

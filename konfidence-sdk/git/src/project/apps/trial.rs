@@ -30,6 +30,7 @@ impl Apps {
             lines.extend(entry_lines(entry));
             lines.push("  argocd: \"simulated/{app}.{stage}\"".into());
             lines.extend(entry.changes.iter().map(|url| format!("  changes: {}", scalar(url))));
+            lines.push(format!("  stageSpecific: {}", serde_json::json!(entry.stage_specific)));
             lines.push(format!("  skipMissingStages: {}", entry.skip_missing_stages));
         }
         lines.join("\n") + "\n"

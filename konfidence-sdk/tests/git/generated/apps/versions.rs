@@ -52,7 +52,7 @@ fn v40_each_cell_says_what_runs_waits_or_has_failed() {
         notes[0].starts_with("search in dev: since commit ") && notes[0].contains("ImagePullBackOff"),
         "{notes:#?}"
     );
-    assert!(notes.len() == 2 && notes[1].contains("`konfidence retry stage/staging/web -n shop`"), "{notes:#?}");
+    assert!(notes.len() == 2 && notes[1].contains("`konfidence retry web --to staging -n shop`"), "{notes:#?}");
     let histories = block_on(fleet.store.list(&Query::<StageHistory>::all())).unwrap().items;
     assert!(histories.iter().any(|history| history.spec.releases[0].changes == "cart 2-ok → 3-ok"));
 
@@ -70,10 +70,12 @@ fn v41_v43_a_review_has_the_evidence_of_all_skipped_versions() {
     fleet.release("dev/web", "2-ok");
     fleet.host.git.commit("main", "dev/postgres", "tag: 3-ok \nreplicas: 3");
     fleet.wait(200);
+    fleet.host.git.commit("main", "staging/postgres", "tag: 3-ok \nreplicas: 3");
+    fleet.wait(30);
     let review = fleet.review("postgres");
     let [database, config] = &review.warnings[..] else { panic!("{review:#?}") };
     assert!(
-        database.contains("PostgreSQL from 1 to 3") && config.ends_with("does not carry that: dev/postgres"),
+        database.contains("PostgreSQL from 1 to 3") && config.starts_with("staging changed 1 configuration key"),
         "{review:#?}"
     );
     assert_eq!(
@@ -83,7 +85,7 @@ fn v41_v43_a_review_has_the_evidence_of_all_skipped_versions() {
     assert!(!review.is_named_by("3-ok") && review.is_named_by(&review.version));
 
     let seen = fleet.review("web");
-    assert_eq!((&*seen.version, seen.not_examined.len()), ("2-ok", 2));
+    assert_eq!((&*seen.version, seen.not_examined.len()), ("2-ok", 1));
     fleet.release("prod/web", "1-fix");
     let review = fleet.review("web");
     assert!(review.warnings.iter().any(|it| it.contains("hotfix web 1-fix in prod is lost")), "{review:#?}");

@@ -10,9 +10,9 @@ use super::stages::MIN_CHANGES;
 use crate::fields::discover::{Scalar, discover_all, form_of};
 use crate::fields::path::{self, Segment};
 use crate::fields::patterns::generalize;
-use crate::glob::APP;
+use crate::glob::{APP, replace_word};
 use crate::project::apps::entry::{AppsEntry, FieldPattern, STAGE};
-use crate::project::apps::pairing::{GENERAL, replace_word};
+use crate::project::apps::pairing::GENERAL;
 
 /// A value that looks like a version.
 pub(super) struct Pin<'a> {

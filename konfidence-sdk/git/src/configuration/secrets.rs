@@ -1,0 +1,51 @@
+//! The values that are never shown: those of Secrets, ciphertext, and all that may be a credential (V71).
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::keys::Keys;
+
+/// Matches the name of a key or a file, and a value that has such a name in it, as a connection string does.
+const NAMES: &str = r"(?i-u)secret|passw|passphrase|pwd|token|credential|creds|private|encrypt|sealed|sops|vault|bearer|dsn|salt|pepper|webhook|licen[cs]e|cookie|auth|cert|hmac|jwt|stringData|/data\b|(key|keys|pass|pw|pin|pat|sig|enc)($|[ -@\[-`])";
+/// Matches ciphertext, a PEM block, and a URL with a user or a query.
+const VALUES: &str = r"(?-u)ENC\[|-----BEGIN|\{cipher\}|\$[0-9a-z]+\$|:[!-~]+@|://[!-~]*[@?]";
+/// A run of so many letters and digits may be a random one.
+const RANDOM_LENGTH: usize = 16;
+
+fn matches(pattern: Option<&Regex>, text: &str) -> bool {
+    pattern.is_none_or(|pattern| pattern.is_match(text))
+}
+
+fn has_secret_name(text: &str) -> bool {
+    static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(NAMES).ok());
+    matches(PATTERN.as_ref(), text)
+}
+
+pub(super) fn is_secret_value(value: &str) -> bool {
+    static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(VALUES).ok());
+    let is_random = |word: &str| word.len() >= RANDOM_LENGTH && !word.bytes().all(|byte| byte.is_ascii_lowercase());
+    let is_uuid = |word: &str| word.len() >= 32;
+    value.trim_end().contains('\n')
+        || has_secret_name(value)
+        || matches(PATTERN.as_ref(), value)
+        || value.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '+').any(is_random)
+        || value.split(|letter: char| !letter.is_ascii_hexdigit() && letter != '-').any(is_uuid)
+}
+
+/// Returns whether a key's name, its file or its neighbours call its value secret. `stage` has the keys of the stage's files.
+pub(super) fn is_secret_key<'a>(file: &str, key: &str, stage: impl Iterator<Item = &'a Keys>) -> bool {
+    let name = file.rsplit('/').next().unwrap_or(file);
+    // An element without a name may say what it is in another key, as the `target` of a patch does.
+    let element = key.match_indices('[').rfind(|(start, _)| key[start + 1..].starts_with(char::is_numeric));
+    let element = element.and_then(|(start, _)| Some(&key[..=start + key[start..].find(']')?]));
+    let is_called_secret = |(other, value): (&String, &String)| {
+        (other.contains("secretGenerator") && value.contains(name))
+            || element.is_some_and(|element| other.starts_with(element) && has_secret_name(value))
+    };
+    key.is_empty()
+        || has_secret_name(key)
+        || has_secret_name(name)
+        || file.contains("secret")
+        || stage.flatten().any(is_called_secret)
+}

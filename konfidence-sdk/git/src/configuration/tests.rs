@@ -1,0 +1,161 @@
+use futures::executor::block_on;
+use serde_json::json;
+
+use super::text::{Configuration, configuration_lines};
+use super::*;
+use crate::{MemoryGit, Remote};
+
+const DEV: &str = "cart/values-dev.yaml";
+const PROD: &str = "cart/values-prod.yaml";
+
+fn sides(file: &str, path: &str, prod_branch: &str) -> Sides {
+    let branch = |stage: &str, branch| {
+        let fields =
+            json!([{"component": "cart", "file": file.replace("STAGE", stage), "path": path.replace("STAGE", stage)}]);
+        Branch {
+            stage: stage.into(),
+            remote: Remote::new("https://git.example/shop", branch),
+            fields: serde_json::from_value(fields).unwrap(),
+        }
+    };
+    let stages = ["dev", "dev-eu", "prod"].map(str::to_owned).into();
+    let stage_specific = ["log", "*[name=DEBUG]"].map(str::to_owned).into();
+    Sides {
+        app: "cart".into(),
+        source: branch("dev", "main"),
+        target: branch("prod", prod_branch),
+        stages,
+        stage_specific,
+    }
+}
+
+/// Makes the commits, and compares after each. Returns the last result, and its keys as a checkout shows them.
+fn replay(sides: Sides, commits: &[(&str, &str)]) -> (Reading, String) {
+    let git = MemoryGit::default();
+    let sides = Arc::new(sides);
+    let head = |stage: &Branch| block_on(git.head(&stage.remote, std::time::Duration::ZERO));
+    let mut last = None;
+    for (file, text) in commits {
+        let (branch, file) = file.split_once(':').unwrap_or(("main", file));
+        git.commit(branch, file, text);
+        let heads = head(&sides.source).and_then(|source| Ok([source, head(&sides.target)?]));
+        last = Some(block_on(sides.read(&git, heads, last.as_ref())));
+    }
+    let reading = last.unwrap();
+    let checkout = |commit: &str, file: &str| {
+        Some(block_on(git.read(&sides.source.remote, commit, &[file.into()])).ok()?.remove(file).unwrap_or_default())
+    };
+    let lines =
+        configuration_lines(&Configuration::of(&reading.comparison.clone().unwrap_or_default()), "prod", &checkout);
+    let rows = lines
+        .iter()
+        .filter(|line| line.starts_with(' '))
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
+    (reading, rows.collect::<Vec<_>>().join("; "))
+}
+
+fn after(commits: &[(&str, &str)]) -> (Reading, String) {
+    let first = [(DEV, "{tag: v1, a: 1, b: 1}"), (PROD, "{tag: v1, a: 9, b: 1}")];
+    replay(sides("cart/values-STAGE.yaml", "tag", "main"), &[&first, commits].concat())
+}
+
+#[test]
+fn v70_v72_the_list_has_what_came_with_the_new_versions() {
+    const NEW: (&str, &str) = (DEV, "{tag: v2, a: 1, b: 1}");
+    const WITH_B: (&str, &str) = (DEV, "{tag: v2, a: 1, b: 2}");
+    let rows: &[(&[_], _)] = &[
+        (&[(DEV, "\u{feff}# new\r\nb: '1'\r\na: 1\r\ntag: \"v2\"")], ""),
+        (&[(DEV, "{tag: v2, a: 2, c: 3}")], "b removed 1; c added 3; a 1 → 2 prod has 9"),
+        (&[(DEV, "{tag: v2, a: 9, b: 1}")], ""),
+        (&[(DEV, "{tag: v1, a: 1, b: 2}"), WITH_B], ""),
+        (&[NEW, WITH_B], "b 1 → 2"),
+        (&[WITH_B, NEW], ""),
+        (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 2}")], "b 1 → 2"),
+        (&[WITH_B, (PROD, "{tag: v1, a: 9, b: 7}")], ""),
+        (&[WITH_B, (PROD, "{tag: v1, a: 9, b: 2}"), (PROD, "{tag: v1, a: 9, b: 1}")], "b 1 → 2"),
+        (&[WITH_B, (PROD, "{tag: v1, a: 9, b: 7}"), (DEV, "{tag: v2, a: 1, b: 3}")], "b 1 → 3 prod has 7"),
+        (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 2}"), (PROD, "{tag: v2, a: 9, b: 1}")], ""),
+        (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 3}"), (PROD, "{tag: v2, a: 9, b: 2}")], "b 2 → 3"),
+        (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 2}"), (PROD, "{tag: v1-fix, a: 9, b: 1}")], "b 1 → 2"),
+        (&[(DEV, "{tag: v2, a: 1, b: 1, log: {level: 5}, login: x, env: [{name: DEBUG, value: 1}]}")], "login added x"),
+        (
+            &[
+                (DEV, "{tag: v1, env: [{name: A, value: 1}]}"),
+                (DEV, "{tag: v2, env: [{name: Q, value: q}, {name: A, value: 1}]}"),
+            ],
+            "env[name=Q].value added q",
+        ),
+        (
+            &[NEW, ("cart/dev/job.yaml", "a: 1"), ("cart/values.yaml", "a: 1"), ("cart/values-dev-eu.yaml", "a: 1")],
+            "file cart/dev/job.yaml added",
+        ),
+        (&[("cart/dev.env", "A=1"), NEW, ("cart/dev.env", "A=1\nB=2"), ("web/dev.env", "C=3")], "B added 2"),
+    ];
+    for (commits, expected) in rows {
+        let (reading, shown) = after(commits);
+        assert_eq!((&*shown, reading.comparison.unwrap().gap), (*expected, None), "{commits:?}");
+    }
+}
+
+#[test]
+fn v70_other_layouts_are_compared_too() {
+    let of_branches = [
+        ("v.yaml", "{tag: v1}"),
+        ("prod:v.yaml", "{tag: v1}"),
+        ("v.yaml", "{tag: v2, a: 1, b: 1}"),
+        ("prod:v.yaml", "{tag: v1, b: 2}"),
+    ];
+    assert_eq!(replay(sides("v.yaml", "tag", "prod"), &of_branches).1, "a added 1");
+    let of_one_file = [
+        ("cart.yaml", "{dev: {tag: v1}, prod: {tag: v1}}"),
+        ("cart.yaml", "{all: 1, dev: {tag: v2, a: 1}, prod: {tag: v1}}"),
+    ];
+    assert_eq!(replay(sides("cart.yaml", "STAGE.tag", "main"), &of_one_file).1, "{stage}.a added 1");
+    let old = "{cart: {tag: v1}, web: {tag: v1}}";
+    let of_all_apps =
+        [("dev.yaml", old), ("prod.yaml", old), ("dev.yaml", "{cart: {tag: v2, a: 1}, web: {tag: v2, b: 1}}")];
+    assert_eq!(replay(sides("STAGE.yaml", "cart.tag", "main"), &of_all_apps).1, "cart.a added 1");
+    let unrelated = [("dev.yaml", "tag: v2"), ("prod.yaml", "tag: v1")];
+    assert!(replay(sides("STAGE.yaml", "tag", "main"), &unrelated).0.comparison.unwrap().gap.is_some());
+}
+
+#[test]
+fn v70_a_long_list_is_shortened_and_its_digest_has_all() {
+    let with = |last| {
+        let keys: Vec<_> = (10..80).chain([last]).map(|number| format!("k{number}: 1")).collect();
+        after(&[(DEV, &format!("{{tag: v2, a: 1, b: 1, {}}}", keys.join(", ")))])
+    };
+    assert!(with(80).1.ends_with("k34 added 1; and 46 more"));
+    assert_ne!(with(80).0.comparison.unwrap().digest, with(81).0.comparison.unwrap().digest);
+}
+
+#[test]
+fn v71_no_value_is_stored_and_no_credential_is_shown() {
+    for (file, text, is_shown) in [
+        ("a.yaml", "queue: hunter2", true),
+        ("a.yaml", "args: [--queue=hunter2]", true),
+        ("a.yaml", "{kind: Secret, metadata: {name: a}, data: {a: hunter2}}", false),
+        ("a.yaml", "{kind: SealedSecret, metadata: {name: a}, spec: {a: hunter2}}", false),
+        ("a.yaml", "a: 'ENC[AES256_GCM,data:hunter2]'", false),
+        ("a.yaml", "env: [{name: DB_PASS, value: hunter2}]", false),
+        ("a.yaml", "env: [{variable: DB_PASSWORD, value: hunter2}]", false),
+        ("a.yaml", "apiKey: hunter2", false),
+        ("a.yaml", "url: 'postgres://app:hunter2@db/app'", false),
+        ("a.yaml", "db: 'Server=db;Password=hunter2'", false),
+        ("a.yaml", "args: [--password, hunter2]", false),
+        ("a.yaml", "id: ghp_hunter2x81KdP0aaZ3", false),
+        ("a.yaml", "sources: [{repoURL: 'https://me:hunter2@git.example', x: 1}]", false),
+        ("a.yaml", "secretGenerator: [{name: a, literals: [A=hunter2]}]", false),
+        ("a.yaml", "patches:\n- patch: |\n    kind: Secret\n    metadata: {name: a}\n    data: {a: hunter2}", false),
+        ("generated.env", "A=hunter2", false),
+        ("a.env", "hunter2=", false),
+        ("a.conf", "hunter2: a", false),
+    ] {
+        let file = format!("cart/dev/{file}");
+        let generator = ("cart/dev/kustomization.yaml", "secretGenerator: [{name: a, envs: [generated.env]}]");
+        let (reading, shown) = after(&[generator, (&file, ""), (DEV, "{tag: v2, a: 1, b: 1}"), (&file, text)]);
+        let places = [json!(reading.comparison).to_string(), reading.markdown(), shown.clone()];
+        assert_eq!(places.map(|place| place.contains("hunter2")), [false, is_shown, is_shown], "{text}: {shown}");
+        assert!(!shown.is_empty(), "{text}");
+    }
+}
