@@ -99,7 +99,7 @@ fn configuration(review: &Review) -> Markup {
         p.dim { "Changed in " (list.source) " with this version:" }
         ul.effects.keys.reference {
             @for key in &list.keys { li {
-                code { b { (key.name()) } } " " span.nowrap { (key.change) }
+                code { b { (list.name_of(key)) } } " " span.nowrap { (key.change) }
                 @if key.has_differed { " " span.tag { (review.stage) " differed before" } }
             } }
             @if list.total > list.keys.len() { li { "and " (list.total - list.keys.len()) " more" } }

@@ -46,8 +46,11 @@ impl Sides {
     pub(super) fn lacking(&self, pairs: &Pairs, timeline: &Timeline<'_>) -> Vec<(StoredKey, Values)> {
         let mut lacking = Vec::new();
         let mut present = BTreeMap::new();
+        // The source's old values and the target's are shown too, and may be secret although the new ones are not.
+        let mut others = Vec::new();
         for (source, target) in pairs {
-            let (keys, found) = self.follow(source, target, timeline);
+            let ([old, keys, of_target], found) = self.follow(source, target, timeline);
+            others.extend([old, of_target]);
             present.insert(source, keys);
             lacking.extend(found);
         }
@@ -60,7 +63,9 @@ impl Sides {
             is_own && !self.is_stage_specific(file, key)
         });
         for (key, values) in &mut lacking {
-            key.is_public = !secrets::is_secret_key(&key.files.0, &key.key, present.values())
+            let is_secret_in = |file| secrets::is_secret_key(file, &key.key, present.values().chain(&others));
+            key.is_public = !is_secret_in(&key.files.0)
+                && !is_secret_in(&key.files.1)
                 && !values.iter().flatten().any(|value| secrets::is_secret_value(value));
             if !key.is_public {
                 *values = Values::default();
@@ -70,13 +75,13 @@ impl Sides {
         lacking
     }
 
-    /// Returns the keys that the source's file has now, and those that the target lacks.
+    /// Returns the keys of the source's file before and now, those of the target's, and those that the target lacks.
     fn follow(
         &self,
         source_file: &str,
         target_file: &str,
         timeline: &Timeline<'_>,
-    ) -> (Keys, Vec<(StoredKey, Values)>) {
+    ) -> ([Keys; 3], Vec<(StoredKey, Values)>) {
         let has_both_stages = source_file == target_file && self.has_one_branch();
         let [first_source, first_target] = timeline.steps[0];
         let mut source =
@@ -95,6 +100,11 @@ impl Sides {
                     open.insert(key);
                 } else {
                     open.remove(&key);
+                    // A variable may have a `value` in one stage, and a `valueFrom` in the other.
+                    if let Some((variable, rest)) = key.rsplit_once("].value").filter(|_| key.contains("env[")) {
+                        let other = format!("{variable}].value{}", if rest.is_empty() { "From" } else { "" });
+                        open.retain(|key| !is_below(key, &other));
+                    }
                 }
             }
         }
@@ -108,23 +118,34 @@ impl Sides {
         let whole = match (first_source.get(source_file), source.text, target.text) {
             (None, Some(_), None) => Some(KeyChange::Added),
             (Some(_), None, Some(_)) => Some(KeyChange::Removed),
+            // The file could be split into keys only before or only after its change.
+            (Some(_), Some(_), _) if old.contains_key("") != source.keys.contains_key("") && open.contains("") => {
+                Some(KeyChange::Changed)
+            }
             _ => None,
         };
         if let Some(change) = whole {
-            return (source.keys, vec![(stored(String::new(), change, false), Values::default())]);
+            return ([old, source.keys, target.keys], vec![(stored(String::new(), change, false), Values::default())]);
         }
         let mut lacking = Vec::new();
         for key in open {
             let [before, after, own] = [&old, &source.keys, &target.keys].map(|keys| keys.get(&key).cloned());
             let change = match (&before, &after) {
                 _ if after == before || after == own => continue,
+                // The keys below it say more than that `resources: {}` has gone or come.
+                (Some(only), None) | (None, Some(only))
+                    if ["{}", "[]"].contains(&&**only)
+                        && old.keys().chain(source.keys.keys()).any(|other| *other != key && is_below(other, &key)) =>
+                {
+                    continue;
+                }
                 (None, _) => KeyChange::Added,
                 (_, None) => KeyChange::Removed,
                 _ => KeyChange::Changed,
             };
             lacking.push((stored(key, change, own != before), [before, after, own]));
         }
-        (source.keys, lacking)
+        ([old, source.keys, target.keys], lacking)
     }
 
     /// Returns the keys below which other apps stand in a file that has the versions of many, such as `images[name=web]`.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use konfidence_sdk_base::located::{self, Content, Node, ScalarStyle};
 
+use super::secrets::may_be_credential;
 use crate::fields::discover::selector;
 use crate::fields::path::join;
 use crate::glob::replace_word;
@@ -34,7 +35,7 @@ fn assignment(text: &str) -> Option<(&str, &str)> {
     let is_name =
         !name.is_empty() && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_.-".contains(letter));
     let may_be_base64 = value.trim_matches('=').is_empty() && !name.contains(['_', '.']) && name != name.to_uppercase();
-    (is_name && !may_be_base64).then(|| (name, value.trim()))
+    (is_name && !may_be_base64 && !may_be_credential(name)).then(|| (name, value.trim()))
 }
 
 fn of_assignments(text: &str) -> Option<Keys> {
@@ -73,6 +74,13 @@ fn of_yaml(text: &str, stage: &str) -> Option<Keys> {
     Some(keys)
 }
 
+/// Returns the text of a map's key. Keys are stored, so one that may be a credential is replaced.
+fn name_of(key: &Node) -> &str {
+    key.text()
+        .filter(|name| !name.is_empty())
+        .map_or("?", |name| if may_be_credential(name) { "<credential>" } else { name })
+}
+
 struct Walk<'a> {
     text: &'a str,
     /// Whether YAML within a text, such as `helm.values`, has keys of its own.
@@ -90,9 +98,12 @@ impl Walk<'_> {
             Content::Scalar(text, ScalarStyle::Literal) if self.block(text, path) => {}
             Content::Scalar(text, _) => self.add(path, text),
             Content::Alias => self.add(path, self.text.get(node.span.clone()).unwrap_or_default()),
+            // `emptyDir: {}` means something.
+            Content::Map(_) if node.entries().is_empty() => self.add(path, "{}"),
+            Content::List(items) if items.is_empty() => self.add(path, "[]"),
             Content::Map(_) => {
                 for [key, value] in node.entries() {
-                    self.node(value, &join(path, key.text().unwrap_or("?")));
+                    self.node(value, &join(path, name_of(key)));
                 }
             }
             Content::List(items) => items.iter().enumerate().for_each(|(index, item)| self.element(item, index, path)),
@@ -122,15 +133,16 @@ impl Walk<'_> {
             };
         }
         // A URL may have a password, and keys are stored.
-        let Some((by, name)) = selector(item).filter(|(_, name)| !name.contains(['@', '?'])) else {
+        let Some((by, name)) =
+            selector(item).filter(|(_, name)| !name.contains(['@', '?']) && !may_be_credential(name))
+        else {
             return self.node(item, &format!("{path}[{index}]"));
         };
         let path = format!("{path}[{by}={name}]");
-        let known = self.keys.len();
         for [key, value] in item.entries().iter().filter(|[key, _]| key.text() != Some(by)) {
-            self.node(value, &join(&path, key.text().unwrap_or("?")));
+            self.node(value, &join(&path, name_of(key)));
         }
-        if self.keys.len() == known {
+        if item.entries().len() == 1 {
             self.add(&path, "");
         }
     }

@@ -52,6 +52,8 @@ pub(crate) struct Sides {
     /// The names of all stages of the project.
     pub(crate) stages: Vec<String>,
     pub(crate) stage_specific: Vec<String>,
+    /// Whether the source has `approveConfiguration`, so that it gets a version's keys before it gets the version.
+    pub(crate) source_takes_keys_first: bool,
 }
 
 /// The result of one comparison.
@@ -184,7 +186,15 @@ impl Sides {
         target: &Revisions,
         comparison: &mut Comparison,
     ) -> Vec<Values> {
-        let start = self.start(source, target, comparison);
+        let mut start = self.start(source, target, comparison);
+        if self.source_takes_keys_first {
+            let old = versions(&self.source, &source[start].1);
+            let is_since_release = |(_, files): &&(String, Files)| {
+                versions(&self.source, files) == old
+                    && (!self.has_one_branch() || id(&versions(&self.target, files)) == comparison.replaces)
+            };
+            start -= source[..start].iter().rev().take_while(is_since_release).count();
+        }
         let (newest, newest_files) = &source[source.len() - 1];
         let steps = if self.has_one_branch() {
             source[start..].iter().map(|(_, files)| [files, files]).collect()

@@ -22,13 +22,23 @@ fn has_secret_name(text: &str) -> bool {
     matches(PATTERN.as_ref(), text)
 }
 
-pub(super) fn is_secret_value(value: &str) -> bool {
+fn has_secret_form(text: &str) -> bool {
     static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(VALUES).ok());
+    matches(PATTERN.as_ref(), text)
+}
+
+/// Returns whether a key may itself be a credential. Long names are usual, so a random one needs several digits.
+pub(super) fn may_be_credential(key: &str) -> bool {
+    let is_random = |word: &str| word.len() >= RANDOM_LENGTH && word.bytes().filter(u8::is_ascii_digit).count() > 3;
+    has_secret_form(key) || key.split(|letter: char| !letter.is_ascii_alphanumeric()).any(is_random)
+}
+
+pub(super) fn is_secret_value(value: &str) -> bool {
     let is_random = |word: &str| word.len() >= RANDOM_LENGTH && !word.bytes().all(|byte| byte.is_ascii_lowercase());
     let is_uuid = |word: &str| word.len() >= 32;
     value.trim_end().contains('\n')
         || has_secret_name(value)
-        || matches(PATTERN.as_ref(), value)
+        || has_secret_form(value)
         || value.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '+').any(is_random)
         || value.split(|letter: char| !letter.is_ascii_hexdigit() && letter != '-').any(is_uuid)
 }

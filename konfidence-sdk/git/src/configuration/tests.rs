@@ -26,6 +26,7 @@ fn sides(file: &str, path: &str, prod_branch: &str) -> Sides {
         target: branch("prod", prod_branch),
         stages,
         stage_specific,
+        source_takes_keys_first: false,
     }
 }
 
@@ -90,11 +91,48 @@ fn v70_v72_the_list_has_what_came_with_the_new_versions() {
             "file cart/dev/job.yaml added",
         ),
         (&[("cart/dev.env", "A=1"), NEW, ("cart/dev.env", "A=1\nB=2"), ("web/dev.env", "C=3")], "B added 2"),
+        (
+            &[("cart/dev.env", "b=1"), WITH_B, ("cart/dev.env", "b=3")],
+            "values-prod.yaml: b 1 → 2; prod.env: b 1 → 3 prod does not set it",
+        ),
+        (&[("cart/dev/a.yaml", "z: 1"), NEW, ("cart/dev/a.yaml", "z: [")], "file cart/dev/a.yaml changed"),
+        (&[(DEV, "{tag: v2, a: 1, b: 1, dir: {}, from: [{}], to: []}")], "dir added {}; from[0] added {}; to added []"),
+        (&[(DEV, "{tag: v1, limits: {}}"), (DEV, "{tag: v2, limits: {cpu: 1}}")], "limits.cpu added 1"),
+        (&[(DEV, "{tag: v2, a: 1, b: 1, m: [{name: v, at: x}, {name: v, at: y}]}")], "m[name=v].at added x, y"),
+        (
+            &[
+                (DEV, "{tag: v2, a: 1, b: 1, env: [{name: Q, value: q}]}"),
+                (PROD, "{tag: v1, a: 9, b: 1, env: [{name: Q, valueFrom: {ref: q}}]}"),
+            ],
+            "",
+        ),
+        (
+            &[
+                ("cart/dev.env", "A=1"),
+                ("cart/prod/kustomization.yaml", "secretGenerator: [{name: a, envs: [prod.env]}]"),
+                NEW,
+                ("cart/dev.env", "A=2"),
+            ],
+            "A changed prod differed before",
+        ),
     ];
     for (commits, expected) in rows {
         let (reading, shown) = after(commits);
         assert_eq!((&*shown, reading.comparison.unwrap().gap), (*expected, None), "{commits:?}");
     }
+}
+
+#[test]
+fn v70_keys_for_which_the_source_held_the_version_are_listed_for_the_next_stage() {
+    let sides = Sides { source_takes_keys_first: true, ..sides("cart/values-STAGE.yaml", "tag", "main") };
+    let commits = [
+        (DEV, "{tag: v1}"),
+        (DEV, "{tag: v1, released: 1}"),
+        (PROD, "{tag: v1}"),
+        (DEV, "{tag: v1, released: 1, queue: q}"),
+        (DEV, "{tag: v2, released: 1, queue: q}"),
+    ];
+    assert_eq!(replay(sides, &commits).1, "queue added q");
 }
 
 #[test]
@@ -147,6 +185,10 @@ fn v71_no_value_is_stored_and_no_credential_is_shown() {
         ("a.yaml", "sources: [{repoURL: 'https://me:hunter2@git.example', x: 1}]", false),
         ("a.yaml", "secretGenerator: [{name: a, literals: [A=hunter2]}]", false),
         ("a.yaml", "patches:\n- patch: |\n    kind: Secret\n    metadata: {name: a}\n    data: {a: hunter2}", false),
+        ("a.yaml", "'https://me:hunter2@git.example': 1", false),
+        ("a.yaml", "users: {hunter2x81KdP0aaZ3: anna}", false),
+        ("a.yaml", "users: [{name: hunter2x81KdP0aaZ3}]", false),
+        ("a.env", "hunter2x81KdP0aaZ3=anna", false),
         ("generated.env", "A=hunter2", false),
         ("a.env", "hunter2=", false),
         ("a.conf", "hunter2: a", false),

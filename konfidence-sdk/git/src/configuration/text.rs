@@ -82,6 +82,15 @@ impl Configuration {
         }
     }
 
+    /// Returns the name of one of its keys, after that of the target's file if the keys are in several files.
+    pub fn name_of(&self, key: &ChangedKey) -> String {
+        let is_clear = self.keys.iter().all(|other| other.key.is_empty() || other.target_file == key.target_file);
+        if is_clear || key.key.is_empty() {
+            return key.name();
+        }
+        format!("{}: {}", key.target_file.rsplit('/').next().unwrap_or_default(), key.key)
+    }
+
     /// Returns each key with its change, and with what `stage` has if that is something else than the source had.
     fn rows(&self, stage: &str, values: &[Values]) -> Vec<[String; 3]> {
         let rows = self.keys.iter().enumerate().map(|(position, key)| {
@@ -97,7 +106,7 @@ impl Configuration {
                 [_, _, Some(own)] => format!("{stage} has {own}"),
                 [_, _, None] => format!("{stage} does not set it"),
             };
-            [key.name(), change, own]
+            [self.name_of(key), change, own]
         });
         rows.collect()
     }

@@ -103,9 +103,11 @@ pub(super) async fn load(
 }
 
 fn sides(view: &View, grants: &Grants) -> Option<Sides> {
+    let source = view.earlier_stages().next()?;
     Some(Sides {
+        source_takes_keys_first: source.target.as_ref()?.flow.as_ref().is_some_and(|flow| flow.approve_configuration),
         stage_specific: view.target.app.as_ref()?.stage_specific.clone(),
-        source: branch_of(view.earlier_stages().next()?, grants).ok()?,
+        source: branch_of(source, grants).ok()?,
         target: Branch {
             stage: view.landscape.clone(),
             remote: view.remote.clone().ok()?,
