@@ -88,11 +88,11 @@ sed -i s/v1/v2/ dev/cart.yaml; echo '[' >dev/web.yaml; git mv dev/{old,new}.yaml
 git commit -qam edits; git push -q
 until konfidence approve cart --to prod --version v2 --wait; do ((SECONDS < 600)); sleep 1; done
 git pull -q; grep v2 prod/cart.yaml
-konfidence history cart --to prod | grep 'v1 → v2'; konfidence explain cart --to prod | grep cart=v2
+konfidence history cart --to prod | grep 'v1 → v2'; konfidence explain cart --to prod | grep 'wanted: cart v2'
 konfidence history cart |& grep 'write --to dev or --to prod'; konfidence freeze prod -m stop |& grep landscape/prod
 konfidence suspend cart --to prod; konfidence resume cart --to prod | grep 'cart-to-prod resumed'
-konfidence rollback cart --to prod --version v1 -m slow --wait | grep cart=v1
-konfidence promote cart --to prod v9 | grep cart=v9; konfidence reject cart --to prod --version v9 -m no
+konfidence rollback cart --to prod --version v1 -m slow --wait | grep 'serves cart v1'
+konfidence promote cart --to prod v9 | grep 'cart v9'; konfidence reject cart --to prod --version v9 -m no
 konfidence setup other.yaml |& grep 'not from other.yaml'
 konfidence status |& grep 'gone from the files: dev/old, prod/old;'
 konfidence doctor |& grep 'new in the files: dev/new;'
