@@ -101,6 +101,7 @@ konfidence setup --yes --prune
 echo "left:" $(konfidence get configs -o name | sed 's,.*/,,') $(git -C ~/remote rev-list --all --count)"#;
 
 /// Runs a script in an empty home folder, and returns what it has printed.
+#[allow(clippy::expect_used, reason = "clippy knows tests by their attribute only")]
 fn run_script(script: &str) -> String {
     let home = tempfile::tempdir().expect("a folder");
     let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");

@@ -135,11 +135,26 @@ impl Arguments {
     // Not an `async fn`, which would compile all controllers again in each binary.
     pub fn run_domains(self, domains: Vec<Entry>, flags: Flags, clock: Arc<dyn Clock>) -> BoxFuture<'static, ExitCode> {
         log();
-        Box::pin(async move {
-            let Err(error) = self.try_run(domains, flags, clock).await else { return ExitCode::SUCCESS };
-            eprintln!("error: {}", OneLine(error));
-            ExitCode::FAILURE
-        })
+        Box::pin(async move { exit_code(self.try_run(domains, flags, clock).await) })
+    }
+
+    /// Runs the one domain that `join` adds. Nothing that it calls may use the registry, which would link all domains.
+    pub(crate) fn run_alone(
+        self,
+        (name, accepts_namespaces): (&'static str, bool),
+        join: impl FnOnce(Process, &Started) -> Process + Send + 'static,
+    ) -> BoxFuture<'static, ExitCode> {
+        log();
+        let run = async move {
+            if !self.namespaces.is_empty() && !accepts_namespaces {
+                return Err(StartError::Confined(name.into()));
+            }
+            let started = self.start(&[name], Arc::new(SystemClock)).await?;
+            let process = join(started.process(), &started);
+            started.run(process).await;
+            Ok(())
+        };
+        Box::pin(async move { exit_code(run.await) })
     }
 
     async fn try_run(self, domains: Vec<Entry>, flags: Flags, clock: Arc<dyn Clock>) -> Result<(), StartError> {
@@ -148,51 +163,93 @@ impl Arguments {
         if !self.namespaces.is_empty() && !global.is_empty() && hub.is_none() {
             return Err(StartError::Confined(global.join(", ")));
         }
+        let names: Vec<_> = domains.iter().map(|domain| domain.name).collect();
+        let started = self.start(&names, clock).await?;
+        let context = Context {
+            clock: started.clock.clone(),
+            namespace: Some(started.namespace.clone()),
+            snapshot_namespace: started.arguments.snapshot_namespace.clone(),
+            metrics: started.metrics.clone(),
+            ..Context::default()
+        };
+        if let Some(hub) = hub {
+            let (tuning, election) = (started.tuning(), started.election());
+            let Started { arguments, client, listener, stop, .. } = started;
+            let setup = agent::Setup { hub, own: client, domains, flags, context, tuning, election };
+            return Box::pin(setup.run(arguments.leader_elect, listener, &stop)).await.map_err(StartError::Domain);
+        }
+        let parts = flags.assemble(domains, &context);
+        if let Some(why) = parts.failure() {
+            return Err(StartError::Domain(why.to_owned()));
+        }
+        let process = parts.join(started.process());
+        started.run(process).await;
+        Ok(())
+    }
+
+    async fn start(self, domains: &[&str], clock: Arc<dyn Clock>) -> Result<Started, StartError> {
         let access = Access::find(&Choice::default())?;
         let listener = TcpListener::bind(self.listen).await;
         let listener = listener.map_err(|source| StartError::Listen { address: self.listen, source })?;
         if let Ok(address) = listener.local_addr() {
-            info!(%address, domains = ?domains.iter().map(|domain| domain.name).collect::<Vec<_>>(), "starting");
+            info!(%address, ?domains, "starting");
         }
         let stop = CancellationToken::new();
         stop_at_signal(&stop).map_err(StartError::Signals)?;
 
         let client = access.connect(&program())?;
-        let namespace = self.namespace.unwrap_or_else(|| client.default_namespace().to_owned());
-        let metrics = Metrics::default();
+        let namespace = self.namespace.clone().unwrap_or_else(|| client.default_namespace().to_owned());
+        Ok(Started { arguments: self, clock, namespace, metrics: Metrics::default(), client, listener, stop })
+    }
+}
+
+/// A program that has found its cluster and listens, but runs no domain yet.
+pub(crate) struct Started {
+    pub(crate) arguments: Arguments,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// The namespace that it runs in.
+    pub(crate) namespace: String,
+    pub(crate) metrics: Metrics,
+    client: kube::Client,
+    listener: TcpListener,
+    stop: CancellationToken,
+}
+
+impl Started {
+    fn tuning(&self) -> Tuning {
         let mut tuning = Tuning::default();
-        tuning.concurrency = self.concurrency;
-        let context = Context {
-            clock: clock.clone(),
-            namespace: Some(namespace.clone()),
-            snapshot_namespace: self.snapshot_namespace,
-            metrics: metrics.clone(),
-            ..Context::default()
-        };
-        let election = Election::new(namespace, identity(&self.name)).with_lease_seconds(self.lease_seconds);
-        if let Some(hub) = hub {
-            let setup = agent::Setup { hub, own: client, domains, flags, context, tuning, election };
-            return Box::pin(setup.run(self.leader_elect, listener, &stop)).await.map_err(StartError::Domain);
+        tuning.concurrency = self.arguments.concurrency;
+        tuning
+    }
+
+    fn election(&self) -> Election {
+        let Arguments { name, lease_seconds, .. } = &self.arguments;
+        Election::new(self.namespace.clone(), identity(name)).with_lease_seconds(*lease_seconds)
+    }
+
+    fn process(&self) -> Process {
+        let process = Process::new(self.client.clone()).with_clock(self.clock.clone());
+        process.with_tuning(self.tuning()).with_telemetry(Arc::new(self.metrics.clone()))
+    }
+
+    async fn run(self, mut process: Process) {
+        if self.arguments.leader_elect {
+            process = process.with_election(self.election());
         }
-        let process =
-            Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
-        let parts = flags.assemble(domains, &context);
-        if let Some(why) = parts.failure() {
-            return Err(StartError::Domain(why.to_owned()));
-        }
-        let mut process = parts.join(process);
-        if !self.namespaces.is_empty() {
-            process = process.with_namespaces(self.namespaces);
-        }
-        if self.leader_elect {
-            process = process.with_election(election);
+        if !self.arguments.namespaces.is_empty() {
+            process = process.with_namespaces(self.arguments.namespaces);
         }
         // Health endpoints stay up while the process drains.
-        let _endpoints = http::serve(listener, process.health().clone(), metrics);
-        process.run(&stop).await;
+        let _endpoints = http::serve(self.listener, process.health().clone(), self.metrics);
+        process.run(&self.stop).await;
         info!("ended");
-        Ok(())
     }
+}
+
+fn exit_code(result: Result<(), StartError>) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    eprintln!("error: {}", OneLine(error));
+    ExitCode::FAILURE
 }
 
 /// Returns the filter of the log for a value of `$RUST_LOG`.

@@ -3,7 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use konfidence_controllers::arguments::{Arguments, DomainName};
+use konfidence_controllers::arguments::Arguments;
+use konfidence_controllers::domains::alone;
 use konfidence_controllers::usage;
 
 /// Promotes vectors, one at a time, in order.
@@ -12,10 +13,13 @@ use konfidence_controllers::usage;
 struct Cli {
     #[command(flatten)]
     arguments: Arguments,
+
+    #[command(flatten)]
+    flags: alone::PromotionFlags,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
-    cli.arguments.run(vec![DomainName::Promotion]).await
+    alone::promotion(cli.arguments, cli.flags).await
 }

@@ -3,7 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use konfidence_controllers::arguments::{Arguments, DomainName};
+use konfidence_controllers::arguments::Arguments;
+use konfidence_controllers::domains::alone;
 use konfidence_controllers::usage;
 
 /// Upgrades the resources of Kratix Promises, group by group.
@@ -17,5 +18,5 @@ struct Cli {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
-    cli.arguments.run(vec![DomainName::Upgrade]).await
+    alone::upgrade(cli.arguments).await
 }

@@ -41,6 +41,14 @@ pub use entry::{Context, Entry, Flags, parser};
 pub use git::clusters::WatchedClusters;
 pub use parts::Parts;
 
+/// The programs with one domain. They do not go through [`ALL`], so that the linker drops the other domains.
+#[doc(hidden)]
+pub mod alone {
+    pub use super::landscape::run_alone as landscape;
+    pub use super::promotion::{Flags as PromotionFlags, run_alone as promotion};
+    pub use super::upgrade::run_alone as upgrade;
+}
+
 /// All domains. Their order is that of help texts, and of the facts in an explanation.
 pub const ALL: &[Entry] = &[
     promotion::ENTRY,

@@ -1,8 +1,11 @@
 //! The domain `promotion`.
 
+use std::process::ExitCode;
 use std::sync::Arc;
 
+use konfidence_kube::process::Controller;
 use konfidence_kube::store::KubeStore;
+use konfidence_sdk::BoxFuture;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::promotion::Promotions;
@@ -11,28 +14,43 @@ use konfidence_sdk::types::{Stage, VectorPromotion, VectorTemplate};
 
 use super::parts::Explained;
 use super::{Assemble, Context, Entry, Parts};
+use crate::arguments::Arguments;
+use crate::metrics::Metrics;
 
 pub(super) const ENTRY: Entry =
     Entry::new::<Flags>("promotion", "Promotes vectors").on_by_default().accepting_namespaces();
 
-#[derive(clap::Args, Debug, Default)]
-struct Flags {
+/// The flags of the domain promotion.
+#[derive(clap::Args, Clone, Copy, Debug, Default)]
+pub struct Flags {
     /// Lists a project's policies before the first promotion to a Stage. Set it if the domain policy runs in another process
     #[arg(long)]
     await_policies: bool,
 }
 
+fn controller(metrics: &Metrics, awaits_policies: bool) -> Controller<Promotions> {
+    let promotions = Promotions::default();
+    let controller = metrics.instrument(promotions.clone());
+    if !awaits_policies {
+        return controller;
+    }
+    controller.beside(move |store, _| {
+        promotions.await_policies(store);
+        std::future::ready(())
+    })
+}
+
+/// Runs `promotion-controller`.
+pub fn run_alone(arguments: Arguments, flags: Flags) -> BoxFuture<'static, ExitCode> {
+    arguments.run_alone(const { (ENTRY.name, ENTRY.accepts_namespaces) }, move |process, started| {
+        process.with(controller(&started.metrics, flags.await_policies))
+    })
+}
+
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        let promotions = Promotions::default();
-        let mut controller = context.metrics.instrument(promotions.clone());
-        if self.await_policies || context.chosen.contains(&super::policy::ENTRY.name) {
-            controller = controller.beside(move |store, _| {
-                promotions.await_policies(store);
-                std::future::ready(())
-            });
-        }
-        parts.run(controller);
+        let awaits_policies = self.await_policies || context.chosen.contains(&super::policy::ENTRY.name);
+        parts.run(controller(&context.metrics, awaits_policies));
         parts.explain_keys(Promotions::default());
         parts.explain::<VectorPromotion, _>(|store, clock, key| async move {
             Ok(Promotions::over(store).with_clock(clock).explain_promotion(&key).await?)

@@ -1,11 +1,15 @@
 //! The domain `upgrade`.
 
-use konfidence_sdk::SignedDuration;
+use std::process::ExitCode;
+
+use konfidence_sdk::clock::Clock;
 use konfidence_sdk::store::ObjectStore;
 use konfidence_sdk::types::upgrade::{UpgradePlan, UpgradeRun};
 use konfidence_sdk::upgrade::{UpgradeRefusal, UpgradeSettings, Upgrades};
+use konfidence_sdk::{BoxFuture, SignedDuration};
 
 use super::{Assemble, Context, Entry, Parts};
+use crate::arguments::Arguments;
 
 pub(super) const ENTRY: Entry =
     Entry::new::<Flags>("upgrade", "Upgrades the resources of Kratix Promises").on_by_default();
@@ -16,10 +20,22 @@ const MIN_START_WITHIN: SignedDuration = SignedDuration::from_secs(10);
 #[derive(clap::Args, Debug, Default)]
 struct Flags {}
 
+fn settings(clock: &dyn Clock, snapshot_namespace: &str) -> UpgradeSettings {
+    let start_within = UpgradeSettings::default().start_within.max(clock.clock_time(MIN_START_WITHIN));
+    UpgradeSettings { namespace: snapshot_namespace.into(), start_within }
+}
+
+/// Runs `upgrade-controller`.
+pub fn run_alone(arguments: Arguments) -> BoxFuture<'static, ExitCode> {
+    arguments.run_alone(const { (ENTRY.name, ENTRY.accepts_namespaces) }, |process, started| {
+        let settings = settings(&*started.clock, &started.arguments.snapshot_namespace);
+        process.with(started.metrics.instrument_upgrades(Upgrades { settings }))
+    })
+}
+
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        let start_within = UpgradeSettings::default().start_within.max(context.clock.clock_time(MIN_START_WITHIN));
-        let settings = UpgradeSettings { namespace: context.snapshot_namespace.clone(), start_within };
+        let settings = settings(&*context.clock, &context.snapshot_namespace);
         parts.run(context.metrics.instrument_upgrades(Upgrades { settings: settings.clone() }));
 
         let upgrades = move |store, clock| Upgrades::over(store, settings.clone()).with_clock(clock);

@@ -192,7 +192,11 @@ pub(crate) struct Container {
 impl Container {
     /// Starts the controllers' binary as this container.
     pub(crate) async fn start(&self, kubeconfig: &Path) -> Pod {
-        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_konfidence-controllers"));
+        self.start_binary(env!("CARGO_BIN_EXE_konfidence-controllers"), kubeconfig).await
+    }
+
+    pub(crate) async fn start_binary(&self, binary: &str, kubeconfig: &Path) -> Pod {
+        let mut command = tokio::process::Command::new(binary);
         command.env_clear().env("KUBECONFIG", kubeconfig).env("KONFIDENCE_LISTEN", "127.0.0.1:0");
         command.envs(self.environment.clone()).args(&self.arguments);
         let mut process = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();

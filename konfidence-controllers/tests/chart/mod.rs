@@ -11,5 +11,6 @@ mod monitoring;
 mod pipeline;
 mod released;
 mod rights;
+mod single;
 mod values;
 mod workloads;

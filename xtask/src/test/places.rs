@@ -99,7 +99,8 @@ pub(super) const PLACES: &[Row] = {
         row("e2e", "faults", "", In(Crashes)),
 
         row("konfidence-controllers", "controllers", "routing::", In(Crashes)),
-        // These two need no server, and the third checks the compatibility with a release.
+        // These three need no server, and the fourth checks the compatibility with a release.
+        row("konfidence-controllers", "controllers", "chart::single::a_single_binary", Ordinary),
         row("konfidence-controllers", "controllers", "chart::values::", Ordinary),
         row("konfidence-controllers", "controllers", "chart::workloads::", Ordinary),
         row("konfidence-controllers", "controllers", "chart::released::", Ordinary),

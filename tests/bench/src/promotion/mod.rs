@@ -21,6 +21,7 @@ pub(crate) mod process;
 pub(crate) mod proxy;
 mod scale;
 mod sides;
+mod single;
 pub(crate) mod slices;
 mod speed;
 pub(crate) mod table;
@@ -54,6 +55,8 @@ enum Rows {
     History,
     /// Instructions and allocations of one decision; needs valgrind
     Decide,
+    /// Size, memory and speed of the binaries with one domain; measured only with --single
+    Single,
 }
 
 /// Options of the benchmark.
@@ -74,6 +77,10 @@ pub(crate) struct Options {
     /// Path of konfidence-controllers; by default the one beside this program
     #[arg(long)]
     controllers: Option<PathBuf>,
+
+    /// Two folders that have promotion-controller, landscape-controller and upgrade-controller
+    #[arg(long, num_args = 2, value_names = ["NEW", "EARLIER"])]
+    single: Vec<PathBuf>,
 
     /// Run both sides under the chart's service account, with its roles and admission policies
     #[arg(long)]
@@ -106,6 +113,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
             Rows::Traffic => traffic::measure(options, &mut figures).await,
             Rows::Scale => scale::measure(options, &mut figures).await,
             Rows::History => history::measure(options, &mut figures).await,
+            Rows::Single => single::measure(options, &mut figures).await,
             Rows::Decide => decide::measure(options, &mut figures).await,
         };
         failures.extend(measured.err().map(|error| format!("{rows:?}: {error}")));

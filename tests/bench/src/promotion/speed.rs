@@ -31,10 +31,10 @@ const REPETITIONS: usize = 4;
 const LEAD: Duration = Duration::from_secs(1);
 
 /// What one side achieved.
-struct Achieved {
+pub(super) struct Achieved {
     rate: f64,
     /// Seconds for 1,000 promotions: of the side, of kube-apiserver and of etcd.
-    cpu: [f64; 3],
+    pub(super) cpu: [f64; 3],
 }
 
 pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
@@ -81,7 +81,12 @@ async fn warmed(sides: [Side; 2], clusters: [&Cluster; 2], flows: &[Flow]) -> Be
 }
 
 /// Lets each side promote all `flows`, `at_once` at a time. A single small burst varies by a fifth.
-async fn promote(pair: &mut Pair, flows: &[Flow], at_once: usize, slice: Duration) -> BenchResult<[Achieved; 2]> {
+pub(super) async fn promote(
+    pair: &mut Pair,
+    flows: &[Flow],
+    at_once: usize,
+    slice: Duration,
+) -> BenchResult<[Achieved; 2]> {
     let processes = pair.0.each_ref().map(|side| side.processes);
     let cpu = |side: usize| processes[side].into_iter().map(cpu_seconds).collect::<BenchResult<Vec<_>>>();
     let (before, mut times) = ([cpu(0)?, cpu(1)?], [Duration::ZERO; 2]);
