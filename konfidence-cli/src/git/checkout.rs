@@ -1,7 +1,7 @@
 //! The git checkout in which a command runs.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use konfidence_sdk::git::Remote;
 use konfidence_sdk::git::project::internal::{History, Tree};
@@ -74,7 +74,7 @@ impl Checkout {
             count < MAX_COMMITS && ask("rev-parse --is-shallow-repository").is_ok_and(|answer| answer == "true");
         let mut gap =
             is_cut.then(|| format!("this is a shallow clone of depth {}; run `git fetch --unshallow`", commits.len()));
-        let started = Instant::now();
+        let started = tokio::time::Instant::now();
         let mut log = String::new();
         for done in (0..count).step_by(50) {
             if started.elapsed() > HISTORY_TIMEOUT {

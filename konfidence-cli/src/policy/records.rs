@@ -150,8 +150,8 @@ pub(crate) struct Report {
     /// The result
     verdict: Verdict,
 
-    /// What was tested: a vector or its version, or for an Order the Preparation
-    #[arg(long, visible_aliases = ["preparation", "version"], value_parser = name::text)]
+    /// What was tested: a vector or its version, or for an Order the Preparation. --version means the same
+    #[arg(long, visible_alias = "preparation", alias = "version", value_parser = name::text)]
     vector: String,
 
     /// A text that is stored with it, such as the URL of the job

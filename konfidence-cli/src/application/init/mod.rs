@@ -283,14 +283,7 @@ impl Init {
         }
         files.extend(with_pushers.map(|text| (FILE.to_owned(), text)));
         files.extend(self.ci.iter().map(|job| (job.path(), job.text(&config))));
-        for (file, text) in &files {
-            let folder = Path::new(file).parent().map_or(Ok(()), fs::create_dir_all);
-            folder
-                .and_then(|()| fs::write(file, text))
-                .map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
-        }
-        say("")?;
-        say(format!("wrote {}", files.iter().map(|(file, _)| &**file).collect::<Vec<_>>().join(" and ")))?;
+        write_files(&files)?;
         if stages.iter().any(|stage| stage.cluster().is_some()) {
             say(
                 "each further setup file is for the admin of the cluster in its name, which joins with `konfidence cluster join`",
@@ -309,6 +302,17 @@ impl Init {
             option.unwrap_or_default()
         ))
     }
+}
+
+fn write_files(files: &[(String, String)]) -> Result<(), Failure> {
+    for (file, text) in files {
+        let folder = Path::new(file).parent().map_or(Ok(()), fs::create_dir_all);
+        folder
+            .and_then(|()| fs::write(file, text))
+            .map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
+    }
+    say("")?;
+    say(format!("wrote {}", files.iter().map(|(file, _)| &**file).collect::<Vec<_>>().join(" and ")))
 }
 
 fn list_patterns() -> Result<(), Failure> {
