@@ -70,8 +70,8 @@ pub(crate) fn why_skipped(file: &str, text: &str) -> Option<String> {
     Some(format!("{file}:{line}: {NOT_YAML}"))
 }
 
-pub(super) const NOT_YAML: &str =
-    "this is not YAML; correct it, or in a template end each version's line with `# konfidence: NAME`";
+pub(super) const NOT_YAML: &str = "the file is not valid YAML; fix it, or, if it is a template, \
+    end each line that has a version with `# konfidence: NAME`";
 
 /// Returns the likely fields of one file. A field has no `image` if the file does not name that.
 pub(crate) fn discover(stage: &str, file: &str, text: &str) -> Vec<GitField> {

@@ -74,7 +74,8 @@ impl<'a> Form<'a> {
         let pattern = compiled(format!("^{pattern}{end}")).filter(|pattern| pattern.captures_len() > 1);
         let mistake = || {
             Fault::Target(format!(
-                "the value {form:?} of a field in {} needs {{tag}}, {{digest}} or {{version}}, each at most once",
+                "a field in the file {} has the invalid `value` {form:?}; \
+                 it must contain {{tag}}, {{digest}} or {{version}}, and each of them at most once",
                 field.file
             ))
         };
@@ -109,7 +110,8 @@ impl<'a> Form<'a> {
         if self.find(&value) != Some(0..value.len()) {
             let GitField { component, file, .. } = self.field;
             return Err(Fault::Versions(format!(
-                "the version {:?} of {component} does not fit the form {form} in {file}; promote another vector",
+                "the version {:?} of {component} does not fit the format {form} of its field in {file}; \
+                 promote another vector",
                 version.to_string()
             )));
         }

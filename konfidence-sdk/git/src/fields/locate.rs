@@ -61,7 +61,8 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
     let refusal = |why: &str| Fault::at(file, place.line, why);
     if let Some(other) = found.first() {
         return Err(refusal(&format!(
-            "`{name}` is also in line {}; name its document, or remove one of them",
+            "`{name}` also occurs in line {}, so the field is ambiguous; \
+             set the field's `document` to KIND/NAME, or remove one of the two values",
             other.line
         )));
     }
@@ -71,11 +72,14 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
         above.into_iter().chain(lines.next()).any(|line| OTHER_UPDATERS.iter().any(|mark| line.contains(mark)));
     let value = &text[place.span.clone()];
     if value.starts_with('*') && place.is_bare {
-        return Err(refusal("this is an alias; name the value with its anchor"));
+        return Err(refusal(
+            "the field points to a YAML alias; change its `path` to the value that defines the anchor",
+        ));
     }
     let mismatch = || {
         refusal(&format!(
-            "`{name}` does not have the form {}, but is {:.120}; correct it, or the field's `value`, and run `konfidence setup`",
+            "the value at `{name}` should have the format {}, but is {:.120}; \
+             fix that value, or change the field's `value` in konfidence.yaml and run `konfidence setup`",
             form::text(field),
             format!("{value:?}")
         ))
@@ -103,15 +107,17 @@ fn by_marker(marker: &str, text: &str) -> Vec<Place> {
 
 fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault> {
     let file = &field.file;
-    let segments = path::parse(path)
-        .ok_or_else(|| Fault::Target(format!("`{path}` is no path; write one like images[name=web].newTag")))?;
+    let segments = path::parse(path).ok_or_else(|| {
+        Fault::Target(format!("`{path}` is not a valid field path; write a path such as images[name=web].newTag"))
+    })?;
     let yaml = text.trim_start_matches('\u{feff}');
     let documents = parsed::documents(text).map_err(|line| {
         Fault::at(
             file,
             line,
             format!(
-                "this is not YAML; correct it, or leave `path` out and end the line with `# konfidence: {}`",
+                "the file is not valid YAML; fix it, or remove the field's `path` and end the line that has the \
+                 version with `# konfidence: {}`",
                 field.component
             ),
         )
@@ -126,7 +132,10 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
             return Err(Fault::at(
                 file,
                 checksum.line,
-                format!("the checksum of SOPS covers `{path}`; move the version to a plain file"),
+                format!(
+                    "the file is encrypted with SOPS, and changing `{path}` would invalidate its MAC; \
+                     move the version to an unencrypted file"
+                ),
             ));
         }
         search.walk(document, text.len() - yaml.len(), &segments, false);

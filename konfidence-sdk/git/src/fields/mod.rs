@@ -105,13 +105,21 @@ pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: b
         let refusal = |why: &str| Err(Fault::at(&field.file, place.line, why));
         has_updater |= place.is_marked;
         if place.is_marked && !allows_updaters {
-            return refusal("a comment marks this value for another updater; remove that comment");
+            return refusal(
+                "a comment marks this version for another update tool (Flux image automation or Renovate); \
+                 remove the comment so that only Konfidence changes the version",
+            );
         }
         if !taken.insert((&field.file, place.span.start)) {
-            return refusal("two fields name this value; give each stage a value of its own");
+            return refusal(
+                "two fields point to the same value in this file; give each field and each stage a separate value",
+            );
         }
         if place.has_digest_beside && !is_chart(field) && !is_pinned(fields, &field.component) {
-            return refusal("a digest stands beside this tag, and would keep the old image; add a field with {digest}");
+            return refusal(
+                "the image is also pinned by a digest, so changing only this tag would keep the old image \
+                 running; add a field whose `value` contains {digest}",
+            );
         }
         if let Some([lock, vendored]) = neighbours(field) {
             let is_vendored = files.get(&vendored).is_some_and(|names| {
@@ -119,7 +127,10 @@ pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: b
             });
             if is_vendored || files.contains_key(&lock) {
                 let pin = if is_vendored { vendored } else { lock };
-                return refusal(&format!("Helm would keep the version in {pin}; remove that from git"));
+                return refusal(&format!(
+                    "{pin} pins this chart dependency, so Helm would ignore a new version in Chart.yaml; \
+                     remove {pin} from git"
+                ));
             }
         }
         values.insert(key(field), text[place.span].to_owned());
@@ -173,7 +184,10 @@ pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Resu
             return Err(Fault::at(
                 &field.file,
                 place.line,
-                format!("{value:?} would change more than this field; quote its value"),
+                format!(
+                    "writing {value:?} here would change more of the YAML than this one value; \
+                     put the current value in quotes"
+                ),
             ));
         }
         changed.insert(field.file.clone(), after);
@@ -204,7 +218,8 @@ pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values,
         .collect::<Result<Values, Fault>>()?;
     if values.is_empty() {
         return Err(Fault::Versions(
-            "the vector has no component that a field names; promote a vector of this project".into(),
+            "none of the vector's components has a field in this stage; promote a vector that belongs to this project"
+                .into(),
         ));
     }
     Ok(values)
@@ -247,7 +262,8 @@ pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<Versions,
                 *known = found;
             } else if !found.is_empty() && *known != found {
                 return Err(Fault::Versions(format!(
-                    "{} has {found} in {}, and {known} in another field; make them equal",
+                    "the component {} has the version {found} in {}, but {known} in another of its fields; \
+                     set both fields to the same version",
                     field.component, field.file
                 )));
             }

@@ -46,13 +46,13 @@ fn v4_what_yaml_would_not_read_as_text_is_quoted() {
 fn v5_a_field_that_would_not_decide_is_refused() {
     for (path, text, why) in [
         ("a", "b: v1", "has no value at `a`"),
-        ("a[0]", "a: [v1]", "is no path"),
-        ("a", "a: v1\n---\na: v1", ":3: `a` is also in line 1"),
-        ("b", "a: &t v1\nb: *t", ":2: this is an alias"),
-        ("a", "a: v1 # {\"$imagepolicy\": \"x\"}", "another updater"),
-        ("a", "# renovate: datasource=docker\na: v1", "another updater"),
-        ("a", "a: v1\ndigest: sha256:00", "a digest stands beside"),
-        ("a", "a: v1@sha256:00", "does not have the form"),
+        ("a[0]", "a: [v1]", "is not a valid field path"),
+        ("a", "a: v1\n---\na: v1", ":3: `a` also occurs in line 1"),
+        ("b", "a: &t v1\nb: *t", ":2: the field points to a YAML alias"),
+        ("a", "a: v1 # {\"$imagepolicy\": \"x\"}", "another update tool"),
+        ("a", "# renovate: datasource=docker\na: v1", "another update tool"),
+        ("a", "a: v1\ndigest: sha256:00", "also pinned by a digest"),
+        ("a", "a: v1@sha256:00", "should have the format"),
         ("a", "a: v1\nsops: {mac: x}", "SOPS"),
         ("dependencies[name=web].version", "dependencies: [{name: web, version: v1}]", "Chart.lock"),
     ] {
