@@ -136,7 +136,10 @@ pub(super) fn require_name(field: &str, name: &str) -> Result<(), Mistake> {
     }
     Err(Mistake::new(
         field,
-        format!("the name {name:?} may have only lower-case letters, digits and dashes, and at most 49"),
+        format!(
+            "the name {name:?} must consist of 1 to 49 lower-case letters, digits and dashes, and must not \
+             begin or end with a dash"
+        ),
     ))
 }
 
@@ -144,11 +147,12 @@ impl File {
     fn field(&self, place: &str, entry: &BTreeMap<String, Value>) -> Result<GitField, Mistake> {
         let mut field = GitField::deserialize(json!(entry)).map_err(|why| Mistake::new(place, why))?;
         if let Some(key) = entry.keys().find(|key| json!(field).get(key).is_none()) {
-            let remedy = "use component, file, document, path, value, image or revert";
+            let remedy = "the valid keys are component, file, document, path, value, image and revert";
             return Err(Mistake::new(place, format!("a field has the unknown key {key}; {remedy}")));
         }
         let name = &field.component;
-        let lacking = || Mistake::new(place, format!("a field names {name}; add that to `components`"));
+        let lacking =
+            || Mistake::new(place, format!("a field refers to the unknown component {name}; add it to `components`"));
         let component = self.components.get(name).ok_or_else(lacking)?;
         if component == CHART {
             field.value.get_or_insert("{version}".into());
@@ -156,7 +160,7 @@ impl File {
             let reference = component.parse::<Reference>().map_err(|why| {
                 Mistake::new(
                     format!("components.{name}"),
-                    format!("write the image of {name} with its registry: {why}"),
+                    format!("the component {name} needs a valid image reference that includes the registry: {why}"),
                 )
             })?;
             field.image.get_or_insert(reference.repository().to_string());
@@ -174,7 +178,11 @@ impl File {
         access::validate(&target).map_err(|fault| Mistake::new(&place, fault))?;
         for other in earlier {
             if let Some(shared) = access::shared_field(&target, &other.target).map(fields::key) {
-                let why = format!("it shares `{shared}` with {}; give each stage a value of its own", other.name);
+                let why = format!(
+                    "this stage writes the same field `{shared}` as the stage {}; \
+                     give each stage a separate value in git",
+                    other.name
+                );
                 return Err(Mistake::new(place, why));
             }
         }
@@ -186,9 +194,9 @@ impl Project {
     /// Reads the text of a `konfidence.yaml`. `None`: it has no key `git`, and describes a pushed application.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
         if super::apps::has_apps(text) {
-            return Some(Err(
-                "a project with `apps` is released by commits: commit the version to the first stage's file".into(),
-            ));
+            return Some(Err("a project with `apps` in konfidence.yaml is released only through git; \
+                to release a version, commit it to the first stage's file"
+                .into()));
         }
         let read = || Self::new(document::parse(text).map_err(|it| it.to_string())?).map_err(|it| it.in_text(text));
         document::is_through_git(text).then(read)
@@ -215,18 +223,26 @@ impl Project {
             stages.push(file.stage(name, entry, reader.read(name, &entry.settings())?, &stages)?);
         }
         if let Some(stage) = stages.iter().find(|stage| stage.own_objects(&stages).next().is_none()) {
-            let why = "it observes only what another stage observes too; name an object of its own";
+            let why = "every object in this stage's `argocd` and `flux` also belongs to another stage, so none shows \
+                what this stage runs; add an object that only this stage uses";
             return Err(Mistake::new(format!("stages.{}", stage.name), why));
         }
-        let first = stages.first().ok_or_else(|| Mistake::new("stages", "write at least one stage"))?;
+        let first =
+            stages.first().ok_or_else(|| Mistake::new("stages", "the project needs at least one stage; add one"))?;
         if let Some(unused) =
             file.components.keys().find(|name| first.target.fields.iter().all(|field| field.component != **name))
         {
-            let why = format!("stage {} has no field for {unused}; add one, or remove that component", first.name);
+            let why = format!(
+                "the stage {} has no field for the component {unused}; add a field, or remove the component",
+                first.name
+            );
             return Err(Mistake::new(format!("components.{unused}"), why));
         }
         if file.components.values().all(|component| component == CHART) {
-            return Err(Mistake::new("components", "a vector needs an image, or a chart in an OCI registry; add one"));
+            return Err(Mistake::new(
+                "components",
+                "a vector needs at least one image, or a chart in an OCI registry; add one to `components`",
+            ));
         }
         let empty = Self::without_stages(file.project, &file.git, file.installation.as_deref())?;
         Ok(Self { stages, registry: file.registry, components: file.components, pushers: file.pushers, ..empty })
@@ -234,8 +250,9 @@ impl Project {
 
     pub(super) fn without_stages(name: String, git: &Repository, installation: Option<&str>) -> Result<Self, Mistake> {
         let installation = installation.unwrap_or("konfidence-system/konfidence").split_once('/');
-        let (namespace, release) =
-            installation.ok_or_else(|| Mistake::new("installation", "write it as NAMESPACE/RELEASE"))?;
+        let (namespace, release) = installation.ok_or_else(|| {
+            Mistake::new("installation", "write the Helm release of Konfidence's controllers as NAMESPACE/RELEASE")
+        })?;
         Ok(Self {
             installation: (namespace.into(), release.into()),
             name,

@@ -59,7 +59,13 @@ impl HostSetup<'_> {
         let rules = match &self.rules {
             Ok(rules) => rules,
             Err(why) => {
-                return [findings, vec![NotChecked(format!("the rules of the branch {branch} ({why})"))]].concat();
+                return [
+                    findings,
+                    vec![NotChecked(format!(
+                        "the protection rules of the branch {branch}, which could not be read ({why})"
+                    ))],
+                ]
+                .concat();
             }
         };
         let has_pull_requests = target.gate_all_pull_requests || self.names(|it| it.pull_request).is_some();
@@ -67,27 +73,36 @@ impl HostSetup<'_> {
         findings.extend(of_gates(rules, target, has_pull_requests));
         findings.extend(self.of_signatures(rules, target));
         findings.extend(self.names(|it| it.auto_merge).map(|stages| match rules.merge_obstacle {
-            Some(None) => Fine(format!("no known rule of {branch} keeps Konfidence from merging for {stages}")),
-            Some(Some(why)) => Broken(format!(
-                "{stages} cannot merge into {branch}, because {why}; change that, or remove `autoMerge`"
+            Some(None) => Fine(format!(
+                "no known protection rule of the branch {branch} prevents Konfidence from merging the pull \
+                 requests for {stages}"
             )),
-            None => NotChecked(format!("whether the token may merge into {branch}")),
+            Some(Some(why)) => Broken(format!(
+                "Konfidence cannot merge the pull requests for {stages} into the branch {branch}, because {why}; \
+                 change that on the git host, or remove `autoMerge`"
+            )),
+            None => NotChecked(format!("whether the git token may merge pull requests into the branch {branch}")),
         }));
         findings.extend(has_pull_requests.then(|| match rules.lacking_permissions.as_deref() {
-            Some([]) => Fine("the token may write pull requests and their status".into()),
-            Some(lacking) => Broken(format!("the token lacks {}; grant that on the host", lacking.join(" and "))),
-            None => NotChecked("whether the token may write pull requests and commit statuses".into()),
+            Some([]) => Fine("the git token may write pull requests and commit statuses".into()),
+            Some(lacking) => Broken(format!(
+                "the git token lacks {}; grant the missing permissions on the git host",
+                lacking.join(" and ")
+            )),
+            None => NotChecked("whether the git token may write pull requests and commit statuses".into()),
         }));
         findings
     }
 
     fn of_other_pull_requests(&self, branch: &str) -> Option<HostFinding> {
         Some(match self.open_pull_requests.as_ref()? {
-            Err(why) => {
-                Broken(format!("`git.gateAllPullRequests` needs the list of the pull requests into {branch}: {why}"))
-            }
+            Err(why) => Broken(format!(
+                "the pull requests into the branch {branch} cannot be listed, which \
+                 `git.gateAllPullRequests` requires: {why}"
+            )),
             Ok(count) if *count > MAX_PULL_REQUESTS => Warning(format!(
-                "{branch} has {count} open pull requests, and at most {MAX_PULL_REQUESTS} of others are examined; close some"
+                "the branch {branch} has {count} open pull requests, but Konfidence evaluates the gates for at \
+                 most {MAX_PULL_REQUESTS} that it did not open itself; close some pull requests"
             )),
             Ok(count) => Fine(format!("the pull requests into {branch} can be listed, and {count} are open")),
         })
@@ -100,43 +115,57 @@ impl HostSetup<'_> {
 
     fn of_pushes(&self, rules: &BranchRules, branch: &str) -> Option<HostFinding> {
         let stages = self.names(|it| !it.pull_request)?;
-        let remedy = "set `autoMerge: true` or `pullRequest: true` there, or let the token bypass the rule";
+        let remedy = "set `autoMerge: true` or `pullRequest: true` for each such stage, or let the git token bypass \
+            the branch protection";
         // The first stage of an app gets its versions from another writer.
         let releasing = self.names(|it| !it.pull_request && (it.app.is_none() || named_by(it).is_some()));
         Some(match (rules.forbids_push, releasing) {
-            (Some(false), _) => Fine(format!("the token may push the commits of {stages} to {branch}")),
-            (Some(true), Some(_)) => {
-                Broken(format!("{branch} demands pull requests, so the commits of {stages} will be rejected; {remedy}"))
+            (Some(false), _) => {
+                Fine(format!("the git token may push the commits for {stages} directly to the branch {branch}"))
             }
-            (Some(true), None) => {
-                Warning(format!("{branch} demands pull requests, so a rollback in {stages} will be rejected; {remedy}"))
-            }
-            (None, _) => NotChecked(format!("whether the token may push the commits of {stages} to {branch}")),
+            (Some(true), Some(_)) => Broken(format!(
+                "the branch {branch} requires pull requests, so Konfidence's direct commits for {stages} \
+                 will be rejected; {remedy}"
+            )),
+            (Some(true), None) => Warning(format!(
+                "the branch {branch} requires pull requests, so a rollback commit for {stages} will be \
+                 rejected; {remedy}"
+            )),
+            (None, _) => NotChecked(format!(
+                "whether the git token may push the commits for {stages} directly to the branch {branch}"
+            )),
         })
     }
 
     fn of_signatures(&self, rules: &BranchRules, target: &GitTarget) -> Option<HostFinding> {
         let branch = &target.branch;
-        let requires = format!("{branch} requires signed commits");
+        let requires = format!("the branch {branch} requires signed commits");
         Some(match (rules.requires_signatures, &target.author) {
             (Some(false), _) => return None,
             (None, _) => NotChecked(format!("whether {requires}")),
             _ if self.credentials.signing_key.is_empty() => Broken(format!(
-                "{requires}; add a `signingKey` to the Secret, and set `git.author` to a verified address of its owner"
+                "{requires}; add a `signingKey` to the project's git Secret, and set `git.author` to a verified \
+                 email address of the key's owner"
             )),
             (_, None) => Broken(format!(
-                "{requires}, and the default author owns no key; set `git.author` to a verified address of the key's owner"
+                "{requires}, but Konfidence's default commit author does not own the signing key; \
+                 set `git.author` to a verified email address of the key's owner"
             )),
-            (_, Some(author)) => {
-                NotChecked(format!("{requires}; whether the owner of the key has verified the address of {author}"))
-            }
+            (_, Some(author)) => NotChecked(format!(
+                "whether the signing key's owner has verified the email address of {author} on the \
+                 git host ({requires})"
+            )),
         })
     }
 }
 
 fn of_gates(rules: &BranchRules, target: &GitTarget, has_pull_requests: bool) -> Option<HostFinding> {
     let branch = &target.branch;
-    let remedy = if rules.has_pipelines { "turn on \"Pipelines must succeed\"" } else { "make it a required check" };
+    let remedy = if rules.has_pipelines {
+        "turn on \"Pipelines must succeed\" in GitLab"
+    } else {
+        "make that status a required check on the git host"
+    };
     let also = if rules.has_pipelines || target.gate_all_pull_requests {
         ""
     } else {
@@ -144,14 +173,19 @@ fn of_gates(rules: &BranchRules, target: &GitTarget, has_pull_requests: bool) ->
     };
     Some(match rules.requires_gates {
         Some(true) if !target.gate_all_pull_requests && !rules.has_pipelines => Broken(format!(
-            "{branch} requires the status konfidence/gates, which the pull requests of people and bots never get; set `git.gateAllPullRequests: true`"
+            "the branch {branch} requires the status konfidence/gates, but Konfidence sets it only on its own pull \
+             requests, so all others are blocked; set `git.gateAllPullRequests: true`"
         )),
         _ if !has_pull_requests => return None,
-        Some(true) => Fine(format!("{branch} takes no pull request whose status konfidence/gates is closed")),
-        Some(false) => Warning(format!(
-            "{branch} does not require the status konfidence/gates, so a person can merge past a gate; {remedy}{also}"
+        Some(true) => Fine(format!(
+            "a pull request cannot be merged into the branch {branch} while its status konfidence/gates \
+             reports a closed gate"
         )),
-        None => NotChecked(format!("whether {branch} requires the status konfidence/gates")),
+        Some(false) => Warning(format!(
+            "the branch {branch} does not require the status konfidence/gates, so a person can merge a pull \
+             request while a gate is closed; {remedy}{also}"
+        )),
+        None => NotChecked(format!("whether the branch {branch} requires the status konfidence/gates")),
     })
 }
 
@@ -195,23 +229,33 @@ mod tests {
         let with_author = json!({"author": "Bot <bot@example.com>"});
         let table: [Row<'_>; 14] = [
             (&direct, false, |_| {}, "[]"),
-            (&direct, false, |it| it.forbids_push = Some(true), "[Broken(\"main demands pull requests"),
-            (&first, false, |it| it.forbids_push = Some(true), "[Warning(\"main demands pull requests, so a rollback"),
-            (&direct, false, |it| it.forbids_push = None, "[NotChecked(\"whether the token may push"),
-            (&merged, false, |_| {}, "[Warning(\"main does not require the status"),
+            (&direct, false, |it| it.forbids_push = Some(true), "[Broken(\"the branch main requires pull requests"),
+            (
+                &first,
+                false,
+                |it| it.forbids_push = Some(true),
+                "[Warning(\"the branch main requires pull requests, so a rollback",
+            ),
+            (&direct, false, |it| it.forbids_push = None, "[NotChecked(\"whether the git token may push"),
+            (&merged, false, |_| {}, "[Warning(\"the branch main does not require the status"),
             (&merged, false, |it| it.requires_gates = Some(true), "set `git.gateAllPullRequests: true`\")]"),
             (&merged, false, |it| (it.requires_gates, it.has_pipelines) = (Some(true), true), "[]"),
             (&for_all, false, |it| (it.requires_gates, it.forbids_push) = (Some(true), Some(true)), "[]"),
-            (&merged, false, |it| it.merge_obstacle = Some(Some("a queue")), "Broken(\"prod cannot merge into main"),
+            (
+                &merged,
+                false,
+                |it| it.merge_obstacle = Some(Some("a queue")),
+                "Broken(\"Konfidence cannot merge the pull requests for prod into the branch main",
+            ),
             (
                 &for_all,
                 false,
                 |it| it.lacking_permissions = Some(vec!["statuses"]),
-                "Broken(\"the token lacks statuses",
+                "Broken(\"the git token lacks statuses",
             ),
-            (&for_all, false, |it| it.lacking_permissions = None, "NotChecked(\"whether the token may write"),
+            (&for_all, false, |it| it.lacking_permissions = None, "NotChecked(\"whether the git token may write"),
             (&direct, false, |it| it.requires_signatures = Some(true), "add a `signingKey`"),
-            (&direct, true, |it| it.requires_signatures = Some(true), "the default author owns no key"),
+            (&direct, true, |it| it.requires_signatures = Some(true), "author does not own the signing key"),
             (&with_author, true, |it| it.requires_signatures = Some(true), "[NotChecked("),
         ];
         for (settings, has_key, change, expected) in table {

@@ -78,7 +78,7 @@ pub fn diff(deployment_target: &DeploymentTarget, versions: &Versions) -> Result
     let now = record.edit.map(|edit| edit.values).or(record.committed.map(|release| release.values));
     let (now, target) = now
         .zip(deployment_target.spec.git.as_ref())
-        .ok_or("the stage's fields have not been read yet; see `konfidence status`")?;
+        .ok_or("Konfidence has not read the stage's versions from git yet; run `konfidence status` to see why")?;
     let next = fields::render(&target.fields, versions)?;
     let keys = fields::differing(&target.fields, &now, &next).into_iter().map(fields::key);
     Ok(keys.flat_map(|key| [key.clone(), format!("- {}", now[&key]), format!("+ {}", next[&key])]).collect())

@@ -9,20 +9,24 @@ pub fn named(template: &VectorTemplate, component: &str, given: &str) -> Result<
     if authored.and_then(|authored| authored.get("charts")?.get(component)).is_some() {
         let is_plain = given.chars().all(|letter| letter.is_ascii_alphanumeric() || "_.+-".contains(letter));
         if !is_plain || !given.starts_with(char::is_alphanumeric) {
-            return Err(format!("{given:?} is no version of a chart; write one like {component}=1.4.2"));
+            return Err(format!("{given:?} is not a valid chart version; write a version such as {component}=1.4.2"));
         }
         return Ok((given.into(), None));
     }
     let declared = template.spec.components.iter().find(|declared| declared.as_.as_deref() == Some(component));
     let Some(declared) = declared.map(|declared| &declared.name).filter(|image| is_unversioned(image)) else {
         return Err(format!(
-            "the project has no component {component} without a tag or a range; declare it so in konfidence.yaml, and run `konfidence setup`"
+            "--image cannot set {component}, because that component is unknown or already has a tag or a tag \
+             range; list its image without either under `components` in konfidence.yaml, and run `konfidence setup`"
         ));
     };
     let version = given.strip_prefix(declared.trim_start_matches("http://")).and_then(|rest| rest.strip_prefix(':'));
     let image = format!("{declared}:{}", version.unwrap_or(given)).parse::<Reference>().ok();
     let tag = image.as_ref().and_then(Reference::tag);
-    Ok((tag.ok_or_else(|| format!("{given:?} is no tag of {declared}; write {component}=TAG"))?, image))
+    Ok((
+        tag.ok_or_else(|| format!("{given:?} is not a valid tag for the image {declared}; write {component}=TAG"))?,
+        image,
+    ))
 }
 
 pub(super) fn is_unversioned(image: &str) -> bool {

@@ -182,7 +182,10 @@ impl Project {
             }
             None => return Ok(()),
         };
-        Err(format!("the namespace {name} belongs to {other}; rename this project or its stage"))
+        Err(format!(
+            "this project needs the namespace {name}, which already belongs to {other}; \
+             rename this project or its stage"
+        ))
     }
 
     /// Refuses a field that one of the `live` targets of other projects writes too.
@@ -193,7 +196,8 @@ impl Project {
             if let Some(field) = self.stages.iter().find_map(|stage| access::shared_field(&stage.target, other)) {
                 let field = crate::fields::key(field);
                 return Err(format!(
-                    "the Stage in {namespace} writes `{field}` already; run `konfidence detach` for it first"
+                    "the Stage in the namespace {namespace} already writes the field `{field}`; \
+                     run `konfidence detach` for that Stage first"
                 ));
             }
         }

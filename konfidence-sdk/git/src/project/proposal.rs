@@ -111,7 +111,7 @@ fn usable_fields(stage: &StageFiles, ambiguous: &[String], remarks: &mut Vec<Str
             own.retain(overrides);
         }
         let versions = fields::read(own, &stage.files).and_then(|values| fields::versions(own, &values));
-        versions.map_err(|why| remarks.push(format!("{name} is left out: {why}"))).is_ok()
+        versions.map_err(|why| remarks.push(format!("the component {name} is left out: {why}"))).is_ok()
     });
     by_component.into_values().flatten().collect()
 }
@@ -132,16 +132,19 @@ pub fn propose(
         if let Some((stage, _)) =
             stages.iter().zip(&found).find(|(_, own)| own.iter().all(|other| other.component != *name))
         {
-            remarks.push(format!("{name} is left out, because {} has no version of its own for it", stage.name));
+            remarks.push(format!(
+                "the component {name} is left out, because the files of the stage {} set no version for it",
+                stage.name
+            ));
         } else if fields::is_chart(field) && field.image.is_none() {
             components.insert(name, CHART.to_owned());
         } else {
-            remarks.extend(
-                field
-                    .image
-                    .is_none()
-                    .then(|| format!("the files do not name the image of {name}, so correct it in `components`")),
-            );
+            remarks.extend(field.image.is_none().then(|| {
+                format!(
+                    "the image of the component {name} was guessed, because the files do not name it; \
+                     fix it under `components` in konfidence.yaml"
+                )
+            }));
             components.entry(name).or_insert(
                 field.image.as_deref().map_or(format!("{registry}/{name}"), |image| with_registry(image, registry)),
             );
@@ -150,20 +153,27 @@ pub fn propose(
     for stage in stages.iter().filter(|stage| stage.observe.iter().all(|name| name.matches('/').count() < 2)) {
         let has_flux = stage.files.values().any(|text| text.contains("toolkit.fluxcd.io/"));
         remarks.extend(has_flux.then(|| {
-            format!("{} has objects of Flux, so write `flux: KIND/NAMESPACE/NAME` in place of `argocd`", stage.name)
+            format!(
+                "the files of the stage {} contain Flux objects, so write `flux: KIND/NAMESPACE/NAME` instead \
+                 of `argocd` for that stage",
+                stage.name
+            )
         }));
     }
     remarks.sort();
     remarks.dedup();
     if components.is_empty() {
-        remarks
-            .push("name the folder or file in which each stage has its own tags, or write the fields by hand".into());
-        return Err(format!("no version stands in the files of all stages; {}", remarks.join("; ")));
+        remarks.push(
+            "pass the folder or file that holds each stage's image tags, or write `fields` in \
+             konfidence.yaml by hand"
+                .into(),
+        );
+        return Err(format!("no component has a version in the files of every stage; {}", remarks.join("; ")));
     }
     if components.values().all(|component| component == CHART) {
         return Err(
-            "the files have only charts and remote bases, of which no vector can be assembled; promote them without a \
-                    registry, as in `konfidence init 'apps/{app}/{stage}/*.yaml'`"
+            "the files pin only Helm charts and Kustomize remote bases, but a vector needs an image or an OCI \
+             chart; promote them as apps, without a registry, as in `konfidence init 'apps/{app}/{stage}/*.yaml'`"
                 .into(),
         );
     }

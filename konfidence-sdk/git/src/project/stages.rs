@@ -88,15 +88,20 @@ impl<'a> StageReader<'a> {
         require_name("stages", name)?;
         let namespace = namespace_of(self.project, name);
         if namespace.len() > 63 {
-            let why =
-                format!("its namespace {namespace} has more than 63 characters; shorten its name or the project's");
+            let why = format!(
+                "the stage's namespace {namespace} would be longer than 63 characters; \
+                 shorten the name of the stage or of the project"
+            );
             return Err(Mistake::new(place, why));
         }
         if self.earlier.contains(&name) {
-            return Err(Mistake::new(place, "the file has this stage twice; remove one"));
+            return Err(Mistake::new(place, "konfidence.yaml lists this stage twice; remove one of the two entries"));
         }
         if let Some(source) = settings.from.filter(|source| !self.earlier.contains(&source.as_str())) {
-            return Err(Mistake::new(format!("{place}.from"), format!("{source} is no stage above it; name one")));
+            return Err(Mistake::new(
+                format!("{place}.from"),
+                format!("`from` must name a stage that is listed before this one, and {source} is not such a stage"),
+            ));
         }
         let mut target = self.git.target(settings.branch);
         target.pull_request = settings.pull_request || settings.auto_merge;

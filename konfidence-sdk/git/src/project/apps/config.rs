@@ -111,13 +111,14 @@ impl File {
         let place = format!("stages.{name}.cluster");
         stage.cluster.iter().try_for_each(|cluster| require_name(&place, cluster))?;
         if stage.cluster.len() > 16 {
-            return Err(Mistake::new(place, "a stage may have 16 clusters; split it"));
+            return Err(Mistake::new(place, "a stage may have at most 16 clusters; split it into several stages"));
         }
         target.app.get_or_insert_default().clusters.clone_from(&stage.cluster);
         let flow = target.flow.get_or_insert_default();
         flow.approve_configuration = stage.approve_configuration;
         if flow.approve_configuration && flow.source.is_none() {
-            let why = "the first stage has no source to compare with; move this to a later stage";
+            let why = "the first stage has no source stage to compare its configuration with; \
+                move `approveConfiguration` to a later stage";
             return Err(Mistake::new(format!("stages.{name}.approveConfiguration"), why));
         }
         let gates = Gates {
@@ -134,7 +135,11 @@ impl File {
 impl Apps {
     /// Reads the text of a `konfidence.yaml`. `None`: it has no key `apps`.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
-        let hint = if located::parse(text).is_err() { "; a text with `*` or `{` needs quotes" } else { "" };
+        let hint = if located::parse(text).is_err() {
+            "; in YAML, put quotes around a string that contains `*` or `{`"
+        } else {
+            ""
+        };
         has_apps(text).then(|| {
             Self::new(document::parse(text).map_err(|it| format!("{it}{hint}"))?, text).map_err(|it| it.in_text(text))
         })
@@ -160,7 +165,10 @@ impl Apps {
     fn new(file: File, text: &str) -> Result<Self, Mistake> {
         require_name("project", &file.project)?;
         if file.stages.is_empty() || file.apps.is_empty() {
-            return Err(Mistake::new(if file.apps.is_empty() { "apps" } else { "stages" }, "write at least one entry"));
+            return Err(Mistake::new(
+                if file.apps.is_empty() { "apps" } else { "stages" },
+                "this key must not be empty; add at least one entry",
+            ));
         }
         let mut environments = Vec::new();
         let mut reader = StageReader {

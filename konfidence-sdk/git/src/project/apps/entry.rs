@@ -121,7 +121,10 @@ impl FieldPattern {
 
     fn check_with(&self, file: &String, is_named: bool) -> Result<(), String> {
         if !is_named && !file.contains(APP) && !self.path.as_ref().is_some_and(|path| path.contains(APP)) {
-            return Err(format!("{file} has no {APP}; add that to `file` or `path`, or give the entry a `name`"));
+            return Err(format!(
+                "the field for {file} does not identify an app; add the placeholder {APP} to its `file` or \
+                 `path`, or give its entry in `apps` a `name`"
+            ));
         }
         // Beside another wildcard, it would become `**` in the files that the project may write.
         if let Some((before, after)) = file.split_once(GROUP)
@@ -132,18 +135,24 @@ impl FieldPattern {
                 || after.contains(GROUP))
         {
             return Err(format!(
-                "{file} may have one {GROUP}, before {APP} and not next to a wildcard, as in {GROUP}/{APP}"
+                "the file pattern {file} may contain {GROUP} only once, before {APP} and not next to a wildcard, \
+                 as in {GROUP}/{APP}"
             ));
         }
         if fill(&file.replace(GROUP, ""), "", "").contains('{') {
-            return Err(format!("{file} has an unknown placeholder; use {APP} and {STAGE}"));
+            return Err(format!("the file pattern {file} has an unknown placeholder; use {APP} and {STAGE}"));
         }
         if [Some(file), self.path.as_ref()].into_iter().flatten().any(|text| text.matches('*').count() > MAX_WILDCARDS)
         {
-            return Err(format!("a pattern may have at most {MAX_WILDCARDS} stars; write several fields"));
+            return Err(format!(
+                "a `file` or `path` pattern may contain at most {MAX_WILDCARDS} `*` wildcards; \
+                 split it into several fields"
+            ));
         }
         if let Some(path) = self.path.as_ref().filter(|text| path::parse(text).is_none()) {
-            return Err(format!("`{path}` is no path; write one like **.image.tag or images[name=*].newTag"));
+            return Err(format!(
+                "`{path}` is not a valid field path; write a path such as **.image.tag or images[name=*].newTag"
+            ));
         }
         Ok(Form::of(&self.in_file(file, "app", "stage")).map(drop)?)
     }
@@ -184,30 +193,41 @@ impl AppsEntry {
     pub(super) fn check(&self, place: &str) -> Result<(), Mistake> {
         self.name.iter().try_for_each(|name| require_name(&format!("{place}.name"), name))?;
         if self.fields.is_empty() {
-            return Err(Mistake::new(place, "an entry needs `fields`; `konfidence init` proposes them"));
+            return Err(Mistake::new(
+                place,
+                "each entry in `apps` needs at least one item in `fields`; \
+                 run `konfidence init` to get a proposal",
+            ));
         }
         if self
             .changes
             .as_ref()
             .is_some_and(|url| crate::review::filled_url(&fill(url, "app", "{"), "a", "1", "2").is_none())
         {
-            let remedy = "write an https:// URL of at most 400 characters, with no other placeholder than {app}, {component}, {from} and {to}";
+            let remedy = "`changes` must be an https:// URL of at most 400 characters, and may use only the \
+                placeholders {app}, {component}, {from} and {to}";
             return Err(Mistake::new(format!("{place}.changes"), remedy));
         }
         let is_usable = |key: &String| (1..=300).contains(&key.len()) && key.matches('*').count() <= MAX_WILDCARDS;
         if self.stage_specific.len() > 100 || !self.stage_specific.iter().all(is_usable) {
-            let remedy =
-                format!("write at most 100 keys, each with 1 to 300 characters and at most {MAX_WILDCARDS} stars");
+            let remedy = format!(
+                "`stageSpecific` may list at most 100 keys, each with 1 to 300 characters and at most \
+                 {MAX_WILDCARDS} `*` wildcards"
+            );
             return Err(Mistake::new(format!("{place}.stageSpecific"), remedy));
         }
         for (index, field) in self.fields.iter().enumerate() {
             field.check(self.name.is_some()).map_err(|why| Mistake::new(format!("{place}.fields[{index}]"), why))?;
         }
         for object in [&self.argocd, &self.flux].into_iter().chain(self.names.values()).flat_map(|objects| &objects.0) {
-            let remedy = "write NAMESPACE/NAME for an Application, or KIND/NAMESPACE/NAME with HelmRelease, Kustomization, Deployment or StatefulSet, \
-                          and no other placeholder than {app} and {stage}";
-            Name::parse(&fill(&with_kind(object), "app", "stage"))
-                .map_err(|_| Mistake::new(place, format!("{object:?} cannot be observed; {remedy}")))?;
+            let remedy = "write NAMESPACE/NAME for an Argo CD Application, or KIND/NAMESPACE/NAME for a HelmRelease, \
+                Kustomization, Deployment or StatefulSet; only the placeholders {app} and {stage} are allowed";
+            Name::parse(&fill(&with_kind(object), "app", "stage")).map_err(|_| {
+                Mistake::new(
+                    place,
+                    format!("{object:?} is not a valid reference to an object that Konfidence can watch; {remedy}"),
+                )
+            })?;
         }
         Ok(())
     }

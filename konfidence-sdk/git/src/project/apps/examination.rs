@@ -40,7 +40,9 @@ impl Expansion<'_> {
             for stage in self.stages.iter().filter(|stage| stage.environment.name == environment.name) {
                 all += 1;
                 if let Some(why) = stage.unmatched() {
-                    examination.findings.push(Err(format!("{stage} is held: {why}")));
+                    examination
+                        .findings
+                        .push(Err(format!("{stage} is held, so nothing is promoted into or out of it: {why}")));
                     continue;
                 }
                 let sighting = observe(Some(clusters), &kubeconfigs, &stage.app, &stage.target, &|_| may_read_pods);
@@ -51,9 +53,13 @@ impl Expansion<'_> {
                     if let Some(other) =
                         users.insert((&stage.app, uid), &environment.name).filter(|other| **other != environment.name)
                     {
-                        let remedy =
-                            "check each stage's `cluster`, and the contexts that `konfidence cluster grant` was given";
-                        let why = format!("{other}/{} and {stage} both rest on {name}; {remedy}", stage.app);
+                        let remedy = "check each stage's `cluster` in konfidence.yaml, and the kubeconfig contexts \
+                            that you passed to `konfidence cluster grant`";
+                        let why = format!(
+                            "{other}/{} and {stage} are two stages of one app, but both resolve to the same \
+                             Kubernetes object {name}; {remedy}",
+                            stage.app
+                        );
                         examination.overlaps.insert(stage.app.clone(), why);
                     }
                 }
@@ -65,7 +71,7 @@ impl Expansion<'_> {
             }
             let names = clusters_of(&environment.target).join(" and ");
             let proof = format!(
-                "{}: the cluster {names} answers, and shows the versions of {seen} of {all} apps",
+                "{}: the cluster {names} is reachable, and {seen} of {all} apps run the version that is in git",
                 environment.name
             );
             examination.findings.extend((seen > 0).then_some(Ok(proof)));

@@ -98,13 +98,13 @@ impl Apps {
             if candidate.found.is_empty() && candidate.fault.is_none() {
                 unversioned.push(app);
             } else if let Err(why) = expansion.add(&app, candidate, trees) {
-                expansion.remarks.push(format!("{app} is left out: {why}"));
+                expansion.remarks.push(format!("the app {app} is left out of the project: {why}"));
                 expansion.faulty.insert(app);
             }
         }
         if !unversioned.is_empty() {
             expansion.remarks.push(format!(
-                "these are left out, because their files have no version of their own: {}",
+                "these apps are left out of the project, because no version was found in their files: {}",
                 unversioned.join(", ")
             ));
         }
@@ -178,8 +178,15 @@ impl Apps {
         }
         let path = field.path.as_deref().unwrap_or("# konfidence: NAME");
         Ok((!has_matched).then(|| match example {
-            Some(file) => format!("`{path}` matches no version in files such as {file}; correct that field's `path` or `value`"),
-            None => format!("{} matches no file; write it from the repository's root, check the names of the stages, and push the files", field.file),
+            Some(file) => format!(
+                "the field `{path}` matches no version in files such as {file}; \
+                 fix the field's `path` or `value` in konfidence.yaml"
+            ),
+            None => format!(
+                "the pattern {} matches no file; write it relative to the repository's root, check the stage \
+                 names, and make sure that the files are pushed",
+                field.file
+            ),
         }))
     }
 
@@ -199,12 +206,16 @@ impl<'a> Candidate<'a> {
     /// Refuses a second entry or a second folder for one name.
     fn claim(&mut self, app: &str, entry: &'a AppsEntry, key: (usize, &'a str), folder: &str) -> Result<(), String> {
         if !std::ptr::eq(*self.entry.get_or_insert(entry), entry) {
-            return Err(format!("two entries of `apps` have the app {app}; add it to the `except` of one"));
+            return Err(format!(
+                "two entries in `apps` match the app {app}; add the app to the `except` list of one entry"
+            ));
         }
         match self.folders.entry(key).or_insert_with(|| folder.into()) {
             known if known == folder => Ok(()),
             known => Err(format!(
-                "{known} and {folder} both give the name {app}; write {{group}} for the `*` that tells them apart, or add the name to `except` and give each an entry with a `name`"
+                "the paths {known} and {folder} both result in the app name {app}; \
+                 in the pattern, replace the `*` that distinguishes them with {{group}}, or add {app} to `except` \
+                 and give each path its own entry with a `name`"
             )),
         }
     }
@@ -213,8 +224,9 @@ impl<'a> Candidate<'a> {
 impl Expansion<'_> {
     fn add(&mut self, app: &str, candidate: Candidate<'_>, trees: &[&Tree]) -> Result<(), String> {
         candidate.fault.map_or(Ok(()), Err)?;
-        require_name("", app)
-            .map_err(|why| format!("{why}; add it to `except`, and give it an entry with a `name`"))?;
+        require_name("", app).map_err(|why| {
+            format!("{why}; add the app to `except`, and give it a separate entry in `apps` with a valid `name`")
+        })?;
         let Some(entry) = candidate.entry else { return Ok(()) };
         let apps = self.apps;
         let present: BTreeSet<_> = candidate.found.iter().map(|found| found.stage).collect();
@@ -225,7 +237,8 @@ impl Expansion<'_> {
         if paired.is_empty() {
             return Err(unpaired.swap_remove(0).1);
         }
-        let mut remarks: Vec<_> = unpaired.iter().map(|(name, why)| format!("{name} is left alone: {why}")).collect();
+        let mut remarks: Vec<_> =
+            unpaired.iter().map(|(name, why)| format!("the component {name} will not be promoted: {why}")).collect();
         let mut stages = Vec::new();
         for &index in &present {
             let environment = &apps.environments[index];
@@ -243,13 +256,17 @@ impl Expansion<'_> {
             settings.stage_specific = entry.stage_specific.iter().map(|key| key.replace(glob::APP, app)).collect();
             settings.changes = entry.changes.as_ref().map(|url| url.replace(crate::glob::APP, app));
             if target.fields.len() > MAX_FIELDS {
-                return Err(format!("it has more than {MAX_FIELDS} fields in {}; split it", environment.name));
+                return Err(format!(
+                    "the app has more than {MAX_FIELDS} fields in the stage {}; split it into several apps",
+                    environment.name
+                ));
             }
             access::validate_texts(&target)?;
             adoptable(&target.fields, &values)?;
             if let Some(earlier) = apps.source_of(index, &present, true).filter(|_| source_of(index).is_none()) {
                 remarks.push(format!(
-                    "it lacks a stage between {earlier} and {}; `skipMissingStages: true` promotes across that gap",
+                    "the app is missing from a stage between {earlier} and {}, so it is not promoted across that \
+                     gap; set `skipMissingStages: true` to skip the missing stage",
                     environment.name
                 ));
             }
@@ -275,11 +292,14 @@ impl Expansion<'_> {
                     others.iter().find_map(|other| Some((other, access::shared_field(&stage.target, &other.target)?)))
                 {
                     let remedy = if other.app == stage.app {
-                        "write {stage} into its `file` or `path`"
+                        "add the placeholder {stage} to the field's `file` or `path`"
                     } else {
-                        "narrow one pattern, or use `except`"
+                        "make one of the two patterns more specific, or add one of the apps to `except`"
                     };
-                    return Err(format!("{other} and {stage} both have the field `{}`; {remedy}", fields::key(field)));
+                    return Err(format!(
+                        "{other} and {stage} would both write their version to the same field `{}`; {remedy}",
+                        fields::key(field)
+                    ));
                 }
                 others.push(stage);
             }

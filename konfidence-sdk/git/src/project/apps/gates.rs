@@ -84,7 +84,10 @@ impl Gates<'_> {
         policy.target = PolicyTarget::new(stage, Vec::new());
         if let Some(required) = self.approvals {
             if !(1..=MAX_APPROVALS).contains(&required) {
-                let remedy = format!("write a number from 1 to {MAX_APPROVALS}, or `approval: false` for no approval");
+                let remedy = format!(
+                    "`approvals` must be a number from 1 to {MAX_APPROVALS}; \
+                     to require no approval, write `approval: false` instead"
+                );
                 return Err(Mistake::new(place("approvals"), remedy));
             }
             policy.gates.push(gate("approvals", |gate| gate.approvals.get_or_insert_default().required = required));
@@ -100,7 +103,8 @@ impl Gates<'_> {
         }
         if let (None, Some(gate)) = (source, policy.gates.first()) {
             let why = format!(
-                "nothing is promoted into the first stage, so this gate would hold nothing; move it to a stage after {stage}"
+                "nothing is promoted into the first stage, so this gate would have no effect; \
+                 move the gate to a stage after {stage}"
             );
             return Err(Mistake::new(place(&gate.name), why));
         }
@@ -115,10 +119,16 @@ impl Gates<'_> {
         for (index, entry) in self.checks.iter().enumerate() {
             let place = format!("stages.{stage}.checks[{index}]");
             if index == MAX_CHECKS {
-                return Err(Mistake::new(place, format!("a stage may have {MAX_CHECKS} checks; combine some")));
+                return Err(Mistake::new(
+                    place,
+                    format!("a stage may have at most {MAX_CHECKS} checks; combine some of them"),
+                ));
             }
             if rollout.checks.iter().any(|check| check.name == entry.name) {
-                return Err(Mistake::new(format!("{place}.name"), "another check has this name; rename one"));
+                return Err(Mistake::new(
+                    format!("{place}.name"),
+                    "another check of this stage has the same name; rename one of them",
+                ));
             }
             entry.validate(&place, target)?;
             rollout.checks.push(entry.translated(&place, stage)?);
@@ -149,7 +159,10 @@ fn steps(checks: &[CheckEntry]) -> Vec<RolloutStep> {
 impl WindowEntry {
     fn gate(&self, place: &str) -> Result<Gate, Mistake> {
         if !(1..=MAX_WINDOW.as_nanos()).contains(&self.duration.as_nanos()) {
-            return Err(Mistake::new(format!("{place}.duration"), "write a duration above zero, and of at most 744h"));
+            return Err(Mistake::new(
+                format!("{place}.duration"),
+                "the window's duration must be greater than zero and at most 744h",
+            ));
         }
         let mut window = Window::default();
         window.kind = "allow".into();
@@ -178,31 +191,41 @@ impl CheckEntry {
         let refuse = |key: &str, why: &str| Err(Mistake::new(format!("{place}{key}"), why));
         require_name(&format!("{place}.name"), &self.name)?;
         if self.seconds() == Some(0) {
-            return refuse(".for", "write a duration of at least one second, such as 10m");
+            return refuse(".for", "a check must run for at least one second; write a duration such as 10m");
         }
         match (&self.prometheus, &self.http, &self.job, &self.reported) {
             (Some(query), None, None, None)
                 if query.preset.is_some() || query.query.as_ref().is_none_or(String::is_empty) =>
             {
-                refuse(".prometheus", "write a `query`; a `preset` works only where Konfidence routes the traffic")
+                refuse(
+                    ".prometheus",
+                    "this Prometheus check needs a `query` and no `preset`; \
+                     presets work only in stages whose traffic Konfidence routes",
+                )
             }
             (Some(query), None, None, None) => require_name(&format!("{place}.prometheus.server"), &query.server),
-            (None, Some(http), None, None) if http.service.is_some() || http.server.is_empty() => {
-                refuse(".http", "write a `server`; a `service` works only where Konfidence deploys the application")
-            }
+            (None, Some(http), None, None) if http.service.is_some() || http.server.is_empty() => refuse(
+                ".http",
+                "this HTTP check needs a `server` and no `service`; \
+                 `service` works only for applications that Konfidence itself deploys",
+            ),
             (None, Some(http), None, None) if !http.path.starts_with('/') || http.path.contains(' ') => {
-                refuse(".http.path", "write a path that begins with / and has no space")
+                refuse(".http.path", "the path of an HTTP check must begin with / and contain no spaces")
             }
             (None, Some(http), None, None) => require_name(&format!("{place}.http.server"), &http.server),
-            (None, None, Some(_), None) if clusters_of(target) != [OWN_CLUSTER] => {
-                refuse(".job", "a Job cannot check a stage in another cluster; use `prometheus`, `http` or `reported`")
-            }
+            (None, None, Some(_), None) if clusters_of(target) != [OWN_CLUSTER] => refuse(
+                ".job",
+                "a `job` check works only for a stage in the cluster where Konfidence runs; \
+                 use a `prometheus`, `http` or `reported` check instead",
+            ),
             (None, None, None, Some(reporters)) if *reporters == Subjects::default() => {
-                refuse(".reported", "name the `users` or `groups` who may report")
+                refuse(".reported", "a `reported` check must list the `users` or `groups` who may report its result")
             }
-            (None, None, Some(_), None) | (None, None, None, Some(_)) if self.duration.is_some() => {
-                refuse(".for", "a Job or a report ends by itself; remove `for`")
-            }
+            (None, None, Some(_), None) | (None, None, None, Some(_)) if self.duration.is_some() => refuse(
+                ".for",
+                "a `job` or `reported` check takes no duration, because it runs until it has a result; \
+                 remove `for`",
+            ),
             (None, None, Some(_), None) | (None, None, None, Some(_)) => Ok(()),
             _ => refuse("", "a check needs exactly one of `prometheus`, `http`, `job` and `reported`"),
         }
@@ -226,14 +249,15 @@ impl CheckEntry {
         }
         for (key, text) in texts {
             if has_unknown_placeholder(text) {
-                let why = "this has an unknown placeholder; use ${app} and ${stage}";
+                let why = "the value contains an unknown placeholder; only ${app} and ${stage} are supported";
                 return Err(Mistake::new(format!("{place}.{key}"), why));
             }
             *text = text.replace("${stage}", stage).replace("${app}", "${stage}");
         }
         let job = json!(self.job).to_string();
         if job.contains("${app}") || job.contains("${stage}") {
-            let why = "a Job has no placeholders; read the app's name from the environment variable KONFIDENCE_STAGE";
+            let why = "placeholders are not replaced in a `job` check; \
+                have the Job read the app's name from the environment variable KONFIDENCE_STAGE";
             return Err(Mistake::new(format!("{place}.job"), why));
         }
         Ok(check)

@@ -26,7 +26,8 @@ impl<'a> Expansion<'a> {
         let Circumstances { changes, recorded, .. } = circumstances;
         if !changes.gone.is_empty() && !changes.new.is_empty() {
             let why = format!(
-                "{} cannot join while the files no longer have {}, because that may be a rename; have an admin run `konfidence setup --prune`",
+                "{} cannot be added to the project automatically, because {} disappeared from the repository, so \
+                 an app may have been renamed; have an admin run `konfidence setup --prune`",
                 list(&changes.new, ", "),
                 list(&changes.gone.keys().collect::<Vec<_>>(), ", ")
             );
@@ -44,7 +45,7 @@ impl<'a> Expansion<'a> {
                 continue;
             }
             match self.obstacle(stage, circumstances) {
-                Some(why) => waiting.push(format!("{stage} has not joined: {why}")),
+                Some(why) => waiting.push(format!("{stage} was not added to the project automatically: {why}")),
                 None => joining.push(stage),
             }
         }
@@ -55,12 +56,14 @@ impl<'a> Expansion<'a> {
         let target = &stage.target;
         if access::is_read_only(target) {
             return Some(format!(
-                "a comment marks it for another updater, so it would have no gates; remove that, or {ASK_AN_ADMIN}"
+                "a comment marks the app's version for another update tool (Flux image automation or Renovate), so \
+                 no gates would apply; remove the comment, or {ASK_AN_ADMIN}"
             ));
         }
         if let (Some(source), None) = (named_by(&stage.environment.target), named_by(target)) {
             return Some(format!(
-                "the app is not in {source}, so it would have no gates; add it there, or {ASK_AN_ADMIN}"
+                "the app is missing from the source stage {source}, so no gates would apply to it; \
+                 add the app to {source}, or {ASK_AN_ADMIN}"
             ));
         }
         if let Err(fault) =
@@ -76,7 +79,8 @@ impl<'a> Expansion<'a> {
                 stored.observe.iter().any(|object| target.observe.contains(object) && !shared.contains(object));
             if is_same_app || takes_its_object {
                 return Some(format!(
-                    "that would change the fields, the source or the observed objects of {name}; {ASK_AN_ADMIN}"
+                    "adding the app would change the existing Stage {name} (its fields, its source or the objects \
+                     that Konfidence watches for it); {ASK_AN_ADMIN}"
                 ));
             }
         }
@@ -88,7 +92,11 @@ impl<'a> Expansion<'a> {
         let has_joined = |app: &str| recorded.keys().any(|name| name.split('/').nth(1) == Some(app));
         let apps: Vec<_> = self.faulty.difference(&record.left_out).filter(|app| !has_joined(app)).collect();
         (!apps.is_empty()).then(|| {
-            format!("the files of {} cannot be used; `konfidence setup --dry-run` says why", list(&apps, ", "))
+            format!(
+                "these new apps were not added, because Konfidence cannot use their files: {}; \
+                 run `konfidence setup --dry-run` to see why",
+                list(&apps, ", ")
+            )
         })
     }
 }

@@ -51,15 +51,17 @@ impl Changes {
     pub fn differences(&self) -> Vec<String> {
         let gone = self.gone.keys().cloned().collect::<Vec<_>>();
         let sorts = [
-            ("new in", &self.new, "setup"),
-            ("changed in", &self.changed, "setup"),
-            ("gone from", &gone, "setup --prune"),
+            ("these apps are in the repository, but are not set up yet", &self.new, "setup"),
+            ("the files or settings of these apps have changed since they were set up", &self.changed, "setup"),
+            (
+                "these apps are set up, but are no longer in the repository or in konfidence.yaml",
+                &gone,
+                "setup --prune",
+            ),
         ];
         let present = sorts.into_iter().filter(|(_, names, _)| !names.is_empty());
         present
-            .map(|(how, names, command)| {
-                format!("{how} the files: {}; have an admin run `konfidence {command}`", some_of(names))
-            })
+            .map(|(how, names, command)| format!("{how}: {}; have an admin run `konfidence {command}`", some_of(names)))
             .collect()
     }
 }
@@ -89,7 +91,8 @@ impl Expansion<'_> {
             let name = landscape.map(|landscape| format!("{landscape}/{}", key.name()));
             if let Some(landscape) = landscape.filter(|_| !is_of_app(stored)) {
                 return Err(format!(
-                    "{landscape} is released with `components`; run `konfidence detach stage/{landscape}` first"
+                    "the stage {landscape} is still set up with `components`, but konfidence.yaml now uses `apps`; \
+                     run `konfidence detach stage/{landscape}` first"
                 ));
             }
             if let Some((name, own)) = name.as_ref().and_then(|name| wanted.remove_entry(name)) {
@@ -100,9 +103,9 @@ impl Expansion<'_> {
             if let Some(field) =
                 self.stages.iter().take_while(|_| has_same_file).find_map(|it| access::shared_field(&it.target, target))
             {
-                let owner = name.unwrap_or(format!("a Stage of another project, in {},", key.namespace()));
+                let owner = name.unwrap_or(format!("another project's Stage in the namespace {}", key.namespace()));
                 return Err(format!(
-                    "{owner} writes `{}` already; run `konfidence detach` for it first",
+                    "{owner} already writes the field `{}`; run `konfidence detach` for that Stage first",
                     fields::key(field)
                 ));
             }
@@ -124,7 +127,8 @@ impl Expansion<'_> {
                 pairs.find(|[one, other]| one.app == other.app && one.environment.name != other.environment.name)
             {
                 return Err(format!(
-                    "{one} and {other} both observe {object} in the cluster {cluster}; give each stage its `cluster`, or an object of its own"
+                    "{one} and {other} would both read their status from {object} in the cluster {cluster}; \
+                     set each stage's `cluster` in konfidence.yaml, or name a separate object for each stage"
                 ));
             }
         }

@@ -17,7 +17,8 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
         let lacking: Vec<_> = names.iter().filter(|app| !places.contains(&format!("{stage}/{app}"))).collect();
         if !lacking.is_empty() {
             remarks.push(format!(
-                "{stage} has no version of its own for {}; if it should, check the file's name and its key",
+                "the files of the stage {stage} set no version for {}; \
+                 if they should, check the file name and the YAML key",
                 list(&lacking, ", ")
             ));
         }
@@ -26,8 +27,8 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
         stages.iter().filter(|stage| is_read_only(&stage.target)).map(ToString::to_string).collect();
     if !read_only.is_empty() {
         remarks.push(format!(
-            "these are read-only, without gates or rollback, because a comment such as `$imagepolicy` marks their versions for \
-             another updater: {}; remove an app's comments to have Konfidence promote it",
+            "these apps are read-only, without gates or rollback, because a comment such as `$imagepolicy` marks \
+             their versions for another update tool: {}; remove an app's comments to have Konfidence promote it",
             list(&read_only, ", ")
         ));
     }
@@ -40,7 +41,7 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
                 .names
                 .keys()
                 .filter(|name| !is_known(name))
-                .map(|name| format!("`names` has {name}, which is no app; write APP or STAGE/APP")),
+                .map(|name| format!("the key {name} in `names` matches no app; write it as APP or STAGE/APP")),
         );
         if entry.except.is_empty() {
             continue;
@@ -57,7 +58,7 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
                 .except
                 .iter()
                 .filter(|name| !is_used(name))
-                .map(|name| format!("`except` has {name}, which is no app; correct it")),
+                .map(|name| format!("{name} in `except` matches no app; fix or remove it")),
         );
     }
     remarks

@@ -159,11 +159,14 @@ fn check(group: &[Found], name: &str, sides: &BTreeMap<usize, Side<'_>>) -> Resu
         let (values, _) = fields::read_marked(&own, side.files, true)?;
         let (_, version) = fields::versions(&own, &values)?
             .pop_first()
-            .ok_or_else(|| format!("{} has no version of its own for it", side.name))?;
+            .ok_or_else(|| format!("the files of the stage {} set no version for the component {name}", side.name))?;
         shapes.insert([version.tag.is_empty(), version.digest.is_empty()]);
     }
     if shapes.len() > 1 {
-        Err("only some stages pin its digest; write it in the same way in all".into())
+        Err(format!(
+            "the stages pin the component {name} in different ways (by tag, by digest or by both); \
+             use the same way in all stages"
+        ))
     } else {
         Ok(())
     }

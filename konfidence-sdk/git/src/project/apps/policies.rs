@@ -81,21 +81,21 @@ impl<'a> Rule<'a> {
             Self::Gate(Gate { approvals: Some(approvals), .. }) => format!("{} required", approvals.required),
             Self::Gate(Gate { window: Some(window), .. }) => {
                 format!(
-                    "{} from `{}` in {}",
+                    "a window of {} that opens on the schedule `{}` in the time zone {}",
                     window.duration,
                     window.schedule,
                     window.time_zone.as_deref().unwrap_or("UTC")
                 )
             }
-            Self::Gate(gate) => gate.served_in.first().map_or("added by hand".into(), |source| {
-                format!("{} in {}", source.duration.unwrap_or_default(), source.landscape)
+            Self::Gate(gate) => gate.served_in.first().map_or("a gate that someone added by hand".into(), |source| {
+                format!("a soak of {} in {}", source.duration.unwrap_or_default(), source.landscape)
             }),
             Self::Check(check, duration) => {
                 let json = serde_json::json!(check);
                 let settings = ["prometheus", "http", "reported"].iter().find_map(|kind| json.get(kind));
                 let settings =
                     settings.map_or("a Job".into(), |settings| settings.to_string().replace("${stage}", "${app}"));
-                if duration.as_nanos() == 0 { settings } else { format!("{duration} of {settings}") }
+                if duration.as_nanos() == 0 { settings } else { format!("{settings} for {duration}") }
             }
         }
     }
@@ -130,7 +130,7 @@ fn flow_rules(target: &GitTarget) -> [(&'static str, bool); 3] {
     [
         ("an approval", rules.require_approval),
         ("a merge by a person", target.pull_request && !target.auto_merge),
-        ("a running pod", rules.require_running_pod),
+        ("a pod to run the version in an earlier stage", rules.require_running_pod),
     ]
 }
 
@@ -147,8 +147,10 @@ impl GateChanges {
             let new = new_rules.iter().position(|new| new.title() == title).map(|position| new_rules.remove(position));
             let sentence = match &new {
                 Some(new) if *new == old => continue,
-                Some(new) => format!("{title} of {stage} changes from {} to {}", old.details(), new.details()),
-                None => format!("{stage} loses {title} ({})", old.details()),
+                Some(new) => {
+                    format!("in the stage {stage}, {title} changes from {} to {}", old.details(), new.details())
+                }
+                None => format!("{title} is removed from the stage {stage} ({})", old.details()),
             };
             if new.is_some_and(|new| new.is_as_strict_as(&old)) {
                 self.tightened.push(sentence);
@@ -162,22 +164,31 @@ impl GateChanges {
                 meanwhile.rollout = before.and_then(|before| before.rollout.clone());
             }
         }
-        self.tightened.extend(new_rules.iter().map(|new| format!("{stage} gets {}: {}", new.title(), new.details())));
+        self.tightened.extend(
+            new_rules.iter().map(|new| format!("{} is added to the stage {stage}: {}", new.title(), new.details())),
+        );
         self.policies.push(PolicyChange { name, before: before.cloned(), meanwhile, after: after.cloned() });
     }
 }
 
 /// Says how a stage would ask for fewer approvals of configuration than it has (V73).
-fn loosened_review(old: &GitTarget, new: &GitTarget) -> Option<String> {
+fn loosened_review(stage: &str, old: &GitTarget, new: &GitTarget) -> Option<String> {
     if !rules_of(old).approve_configuration {
         return None;
     }
     if !rules_of(new).approve_configuration {
-        return Some("loses approveConfiguration".into());
+        return Some(format!(
+            "the stage {stage} no longer requires an approval for configuration changes (`approveConfiguration`)"
+        ));
     }
     let known = &old.app.as_ref()?.stage_specific;
     let added: Vec<_> = new.app.as_ref()?.stage_specific.iter().filter(|key| !known.contains(key)).collect();
-    (!added.is_empty()).then(|| format!("no longer asks for an approval of {}", list(&added, ", ")))
+    (!added.is_empty()).then(|| {
+        format!(
+            "the stage {stage} no longer requires an approval for changes to {}, which `stageSpecific` now lists",
+            list(&added, ", ")
+        )
+    })
 }
 
 impl Expansion<'_> {
@@ -201,7 +212,8 @@ impl Expansion<'_> {
             let name = policy_of(&stage.name);
             if stage.policy.is_some() && written.iter().any(|policy| policy.name_any() == name) {
                 return Err(format!(
-                    "the gates of {} need the name of your StagePolicy {name}; give that another name",
+                    "`konfidence setup` stores the gates of the stage {} in a StagePolicy named {name}, but you \
+                     already have a policy with that name; rename your policy",
                     stage.name
                 ));
             }
@@ -210,7 +222,8 @@ impl Expansion<'_> {
                 .find(|policy| policy.spec.target.landscape == stage.name && policy.spec.rollout.is_some());
             if let (Some(rival), [_, ..]) = (rival, stage.checks()) {
                 return Err(format!(
-                    "the StagePolicy {} has a `rollout` for {}, and only one policy may check a stage; keep the checks either there or in konfidence.yaml",
+                    "the StagePolicy {} already defines a `rollout` for the stage {}, and only one policy may \
+                     define a stage's checks; keep the checks either in that policy or in konfidence.yaml",
                     rival.name_any(),
                     stage.name
                 ));
@@ -220,9 +233,10 @@ impl Expansion<'_> {
                 .filter(|policy| Some(&policy.spec) == stage.policy.as_ref())
                 .and_then(|policy| policy.condition("Ready"));
             if let Some(invalid) = ready.filter(|ready| ready.reason == "InvalidPolicy") {
-                changes
-                    .warnings
-                    .push(format!("{} takes no version until this is corrected: {}", stage.name, invalid.message));
+                changes.warnings.push(format!(
+                    "nothing is promoted into the stage {} until its invalid StagePolicy is fixed: {}",
+                    stage.name, invalid.message
+                ));
             }
             changes.add(name, before.map(|policy| &policy.spec), stage.policy.as_ref());
         }
@@ -235,12 +249,14 @@ impl Expansion<'_> {
         changes.warnings.extend(own.iter().chain(&written).filter_map(|policy| self.missing_target(policy)));
         for stage in &self.stages {
             if is_read_only(&stage.target) && recorded.get(&stage.to_string()).and_then(named_by).is_some() {
-                changes
-                    .loosened
-                    .push(format!("{stage} loses all gates, because a comment now marks it for another updater"));
+                changes.loosened.push(format!(
+                    "{stage} loses all gates, because a comment now marks its version for another update \
+                     tool (Flux image automation or Renovate)"
+                ));
             }
-            let loosened = recorded.get(&stage.to_string()).and_then(|stored| loosened_review(stored, &stage.target));
-            let loosened = loosened.map(|how| format!("{} {how}", stage.environment.name));
+            let loosened = recorded
+                .get(&stage.to_string())
+                .and_then(|stored| loosened_review(&stage.environment.name, stored, &stage.target));
             changes.loosened.extend(loosened.filter(|sentence| !changes.loosened.contains(sentence)));
             let mut soaks =
                 stage.environment.policy.iter().flat_map(|policy| &policy.gates).flat_map(|gate| &gate.served_in);
@@ -248,7 +264,8 @@ impl Expansion<'_> {
                 soaks.find(|soak| named_by(&stage.target).is_some_and(|source| source != soak.landscape))
             {
                 changes.warnings.push(format!(
-                    "{stage} skips {}, so its soak there never ends; add the app to that stage, or override the gate for each release",
+                    "{stage} requires a soak in the stage {}, but the app skips that stage, so the gate never \
+                     opens; add the app to that stage, or override the gate for each release",
                     soak.landscape
                 ));
             }
@@ -267,10 +284,14 @@ impl Expansion<'_> {
                 let Some(source) = named_by(stored) else { continue };
                 let name = &stage.environment.name;
                 if std::iter::successors(named_by(&stage.target), source_of).all(|earlier| earlier != source) {
-                    sentences.insert(format!("{name} no longer waits until a version has run in {source}"));
+                    sentences.insert(format!(
+                        "promotions into the stage {name} no longer wait until the version has run in {source}"
+                    ));
                 }
                 for ((rule, held), (_, holds)) in flow_rules(stored).into_iter().zip(flow_rules(&stage.target)) {
-                    sentences.extend((held && !holds).then(|| format!("{name} no longer waits for {rule}")));
+                    sentences.extend(
+                        (held && !holds).then(|| format!("promotions into the stage {name} no longer wait for {rule}")),
+                    );
                 }
             }
         }
@@ -301,7 +322,8 @@ impl Expansion<'_> {
         let name = policy.name_any();
         (!missing.is_empty()).then(|| {
             format!(
-                "the StagePolicy {name} names {}, which the files do not have; correct it, or run `konfidence lift {name} -n {}`",
+                "the StagePolicy {name} refers to {}, which konfidence.yaml and the repository do not define; \
+                 fix the policy, or remove it with `konfidence lift {name} -n {}`",
                 list(&missing, " and "),
                 self.apps.project.name
             )

@@ -143,7 +143,9 @@ impl Survey {
             for object in appliers.applying(app, files.iter()) {
                 if seen.insert((app, object.clone()), files).is_some_and(|earlier| earlier != files) {
                     return Some(format!(
-                        "several stages have an object called {object}; give each stage that runs in another cluster than Konfidence a `cluster`, or use --cluster STAGE=NAME"
+                        "several stages are deployed by an object named {object}, so they probably run in separate \
+                         clusters; set `cluster` for each stage outside Konfidence's cluster, or use \
+                         --cluster STAGE=NAME"
                     ));
                 }
             }

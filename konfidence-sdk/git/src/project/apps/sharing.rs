@@ -38,10 +38,11 @@ impl Expansion<'_> {
             }
             for (image, apps) in owners.into_iter().filter(|(_, apps)| apps.len() > 1) {
                 let why = format!(
-                    "another app in {object} has the image {image} too; observe its own Deployment, with `names`"
+                    "{object} also deploys another app with the image {image}, so their workloads cannot be told \
+                     apart; list each app's own Deployment under `names` in konfidence.yaml"
                 );
                 let new = apps.into_iter().filter(|app| self.faulty.insert(app.clone()));
-                self.remarks.extend(new.map(|app| format!("{app} is left out: {why}")));
+                self.remarks.extend(new.map(|app| format!("the app {app} is left out of the project: {why}")));
             }
         }
         self.stages.retain(|stage| !self.faulty.contains(&stage.app));

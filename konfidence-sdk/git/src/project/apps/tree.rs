@@ -27,7 +27,10 @@ impl Tree {
     pub fn add_link(&mut self, path: &str) {
         self.unreadable.insert(
             path.into(),
-            format!("{path} is a symbolic link or a submodule; replace it by the files themselves"),
+            format!(
+                "{path} is a symbolic link or a submodule, which Konfidence does not follow; \
+                 replace it with the actual files"
+            ),
         );
     }
 }
@@ -47,7 +50,8 @@ pub(super) fn require_at_most(stages: usize) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the patterns give {stages} Stages, and a project may have 2,000; narrow them, or make several projects"
+        "the patterns would create {stages} Stages, but a project may have at most 2,000; \
+         make the patterns more specific, or split the project"
     ))
 }
 
@@ -64,7 +68,7 @@ impl Apps {
     ) -> Result<Vec<Source<'a>>, String> {
         if let Some(name) = field.file_in.keys().find(|name| self.environments.iter().all(|known| known.name != **name))
         {
-            return Err(format!("`fileIn` has {name}, which is no stage; correct it"));
+            return Err(format!("the key {name} in `fileIn` is not one of the project's `stages`; fix or remove it"));
         }
         let pattern = entry.files_of(field, stage);
         // Prod's `{app}.yaml` also matches `cart-dev.yaml`.

@@ -55,16 +55,21 @@ impl Apps {
             let gates = stage.policy.as_ref().map_or(&[][..], |policy| &policy.gates);
             if !gates.is_empty() {
                 let names: Vec<_> = gates.iter().map(|gate| &*gate.name).collect();
-                notes.push(format!("the trial honours these gates of {name}, in real time: {}", names.join(", ")));
+                notes.push(format!(
+                    "the trial enforces these gates of the stage {name}, and does not speed up time for them: {}",
+                    names.join(", ")
+                ));
             }
             if gates.iter().filter_map(|gate| gate.approvals.as_ref()).any(|approvals| approvals.required > 1) {
-                notes
-                    .push(format!("to approve for {name} as another person, add `--as alice` to `konfidence approve`"));
+                notes.push(format!(
+                    "the stage {name} needs approvals from several people; \
+                     to approve as another person in the trial, add `--as alice` to `konfidence approve`"
+                ));
             }
             let checks: Vec<_> = stage.checks().iter().map(|check| &*check.name).collect();
             if !checks.is_empty() {
                 notes.push(format!(
-                    "the trial runs no pods, so it leaves out the checks of {name}: {}",
+                    "the trial runs no pods, so it skips these checks of the stage {name}: {}",
                     checks.join(", ")
                 ));
             }

@@ -66,22 +66,37 @@ impl<'a> Build<'a> {
             let is_mirror = own.split_once('/').is_some_and(|(_, name)| other.ends_with(&format!("/{name}")));
             if !is_mirror && (is_counter || !have_met) {
                 return Some(Objection::OwnBuilds(format!(
-                    "{earlier} and {stage} have separate images, {other} and {own}"
+                    "the stages {earlier} and {stage} use different images, {other} and {own}"
                 )));
             }
         }
         if self.tag_names_stage() && source.tag_names_stage() && shared == 0 && self.version != source.version {
-            let why = format!("each stage has its own tags, such as {} and {}", source.version, self.version);
+            let why = format!(
+                "each stage uses image tags that contain its own name, such as {} and {}",
+                source.version, self.version
+            );
             return Some(Objection::OwnBuilds(why));
         }
         if changes >= MIN_CHANGES && 3 * shared < changes {
-            let why = format!("{earlier} has had {shared} of the last {changes} versions of {stage}");
+            let why = format!(
+                "of the last {changes} versions in the stage {stage}, {shared} also appeared in \
+                 its source {earlier}"
+            );
             return Some(Objection::OwnVersions(why));
         }
         if (is_floating(&source.version) || (source.tag_names_stage() && !have_met)) && self.version != source.version {
-            return Some(Objection::Doubt(format!("{stage} would be offered {earlier}'s tag {}", source.version)));
+            return Some(Objection::Doubt(format!(
+                "Konfidence would promote the tag {} from {earlier} to {stage}, although that tag looks \
+                 floating or specific to {earlier}",
+                source.version
+            )));
         }
-        images.map(|(own, other)| Objection::Doubt(format!("a tag of {other} may not exist for {own} in {stage}")))
+        images.map(|(own, other)| {
+            Objection::Doubt(format!(
+                "a tag promoted from the image {other} may not exist for the image {own}, which the \
+                 stage {stage} uses"
+            ))
+        })
     }
 }
 
@@ -115,7 +130,10 @@ impl Verdict {
                 stages[0].versions.keys().map(|name| timelines(stages, name, history)).collect();
             let app = &stages[0].app;
             if let Err(why) = verdict.add_app(stages, &components) {
-                verdict.warnings.push(format!("{app} is left out, because there is nothing to promote: {why}"));
+                verdict.warnings.push(format!(
+                    "the app {app} is left out, because it has no version that could be promoted \
+                     between its stages: {why}"
+                ));
                 verdict.left_out.insert(app.clone());
             } else {
                 // Components that share their versions are one piece of evidence.
@@ -126,8 +144,10 @@ impl Verdict {
         if verdict.promotions > 0 {
             verdict.check_order(expansion, &Votes(all.iter().collect()));
         } else if !all.is_empty() {
-            let remedy = "check their order, and that they do not each build their own images";
-            verdict.warnings.push(format!("the history shows no promotion between these stages; {remedy}"));
+            let remedy = "check the order of the stages, and that they do not each build their own images";
+            verdict.warnings.push(format!(
+                "the git history shows no version that moved from one of these stages to the next; {remedy}"
+            ));
         }
         verdict
     }
@@ -144,8 +164,10 @@ impl Verdict {
         }
         if !guessed.is_empty() {
             let flows = guessed.join(", or that ");
-            self.warnings
-                .push(format!("neither the names nor the history show that {flows}; check --stages, or use --from"));
+            self.warnings.push(format!(
+                "neither the stage names nor the git history confirm that {flows}; \
+                 check the order in --stages, or set a stage's source with --from"
+            ));
         }
     }
 
@@ -154,7 +176,10 @@ impl Verdict {
         let tags: BTreeSet<_> =
             stages.iter().flat_map(|stage| stage.versions.values()).map(ToString::to_string).collect();
         if tags.iter().all(|tag| is_floating(tag)) {
-            return Err(format!("all its stages have `{}`", Vec::from_iter(tags).join("` or `")));
+            return Err(format!(
+                "all stages of the app use a floating tag (`{}`), which identifies no particular build",
+                Vec::from_iter(tags).join("` or `")
+            ));
         }
         let mut promotions = 0;
         let mut objections = Vec::new();
@@ -187,7 +212,11 @@ impl Verdict {
         }
         if !doubts.is_empty() {
             let doubts = konfidence_sdk_base::first_of(doubts, 2, "; ");
-            self.warnings.push(format!("check that the stages of {} share their builds: {doubts}", stages[0].app));
+            self.warnings.push(format!(
+                "check that all stages of the app {} run the same builds, because a promotion only copies \
+                 the version: {doubts}",
+                stages[0].app
+            ));
         }
         self.promotions += promotions;
         Ok(())

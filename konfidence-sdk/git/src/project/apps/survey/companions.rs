@@ -110,7 +110,8 @@ impl<'a> Index<'a> {
         if !companions.is_empty() {
             let places: Vec<_> = companions.iter().map(|((file, _), edit)| self.describe(file, edit)).collect();
             warnings.push(format!(
-                "{app}: a promotion would leave behind what usually changes with its version: {}",
+                "{app}: these values usually change in the same commit as the app's version, but a promotion \
+                 would not copy them: {}",
                 list(&places, ", ")
             ));
         }
@@ -118,7 +119,10 @@ impl<'a> Index<'a> {
         followers.retain(|file| !self.written.contains(file) && companions.keys().all(|(named, _)| named != file));
         if !followers.is_empty() {
             let files = first_of(followers, MAX_NAMED, ", ");
-            warnings.push(format!("{app}: its versions also reach {files}; check whether a stage is missing"));
+            warnings.push(format!(
+                "{app}: the app's versions were also committed to {files}, which no field covers; \
+                 check whether a stage is missing"
+            ));
         }
         warnings
     }
@@ -134,7 +138,8 @@ impl<'a> Index<'a> {
         let (busiest, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
         (count >= MIN_CHANGES && 2 * missed.len() > self.by_commit.len()).then(|| {
             format!(
-                "{} of the last {} commits of versions changed none of these fields; they most often changed {busiest}",
+                "{} of the last {} commits that changed a version touched none of the proposed fields; \
+                 the file that they changed most often is {busiest}",
                 missed.len(),
                 self.by_commit.len()
             )
@@ -155,14 +160,16 @@ pub(crate) fn warnings(stages: &[AppStage<'_>], files: &Files, history: &History
     let mut warnings: Vec<_> = apps.flat_map(|stages| index.warnings(stages, &mut coupled)).collect();
     if !coupled.is_empty() {
         warnings.push(format!(
-            "these apps usually change together with another one, and would be promoted separately: {}; an entry with a `name` makes several files one app",
+            "these apps usually change in the same commit as another app, but would be promoted separately: {}; \
+             to promote them together, put their files into one entry of `apps` with a `name`",
             list(&Vec::from_iter(coupled), ", ")
         ));
     }
     let generated: BTreeSet<_> = index.written.iter().copied().filter(|file| is_generated(&files[*file])).collect();
     if !generated.is_empty() {
         warnings.push(format!(
-            "these files seem to be generated, so their generator would undo a promotion: {}; add their source to `fields`",
+            "these files seem to be generated, so the next run of their generator would undo a promotion: {}; \
+             add the version in the generator's input file to `fields`",
             first_of(generated, MAX_NAMED, ", ")
         ));
     }

@@ -94,8 +94,9 @@ impl Survey {
         }
         folders.retain(|_, namesakes| !namesakes.is_empty());
         if folders.is_empty() {
-            let place = if files.file.contains(STAGE) { "in" } else { "below a stage's key in" };
-            let remedy = "name the files in which each stage has its own tags, with {stage}, or write `apps` by hand";
+            let place = if files.file.contains(STAGE) { "in" } else { "under a YAML key named after a stage in" };
+            let remedy = "pass a pattern with {stage} that matches the files with each stage's image tags, or write \
+                `apps` in konfidence.yaml by hand";
             return Err(lack.unwrap_or(format!("no version was found {place} {}; {remedy}", files.file)));
         }
         Ok(folders)
@@ -104,7 +105,7 @@ impl Survey {
     fn why_unmatched(&self, pattern: &str) -> String {
         let is_in_the_way = |path| pattern.starts_with(&format!("{path}/")) || glob::find(pattern, path).is_some();
         let link = self.tree.unreadable.iter().find(|(path, _)| is_in_the_way(path.as_str()));
-        let remedy = "write the pattern from the repository's root, and name the stages with --stages";
+        let remedy = "write the pattern relative to the repository's root, and list the stages with --stages";
         link.map_or(format!("{pattern} matches no file that git tracks; {remedy}"), |(_, why)| why.clone())
     }
 
@@ -120,8 +121,10 @@ impl Survey {
                 && clashes(&regrouped) < clashes(&folders)
                 && all_pins(&regrouped).count() == all_pins(&folders).count()
             {
-                draft.notes =
-                    vec![format!("some folders have equal names, so each app's name begins with its {GROUP}")];
+                draft.notes = vec![format!(
+                    "some app folders have the same name, so each app's name is prefixed with the folder \
+                     above it ({GROUP} in the pattern)"
+                )];
                 files = grouped;
                 folders = regrouped;
             }
@@ -134,7 +137,8 @@ impl Survey {
         draft.warnings.extend(pins::unusual_keys(all_pins(&folders), &draft.entries));
         for (stage, plain) in &files.file_in {
             draft.warnings.push(format!(
-                "no file is named after {stage}, so {plain} is taken for it; check that, and that no other stage inherits a version from there"
+                "no file is named after the stage {stage}, so {plain} is assumed to hold its versions; \
+                 check that this is right, and that no other stage inherits a version from that file"
             ));
         }
         let mut others = Vec::from_iter(self.stages_in(pattern));
@@ -146,7 +150,10 @@ impl Survey {
         if !others.is_empty() {
             let has_prod = others.iter().any(|name| rank(name) == Some(PROD));
             let remarks = if has_prod { &mut draft.warnings } else { &mut draft.notes };
-            remarks.push(format!("the pattern also matches {}, which --stages leaves out", list(&others, ", ")));
+            remarks.push(format!(
+                "the pattern also matches the files of stages that --stages does not list: {}",
+                list(&others, ", ")
+            ));
         }
         Ok(draft)
     }
@@ -161,13 +168,17 @@ impl Draft {
     fn add_shared_files(&mut self, files: &FieldPattern, pins: &[&Pin<'_>], project: &str) {
         if let Some(fields) = pins::fields_by_key(files, pins) {
             self.notes.push(format!(
-                "each image or key is an app of its own; to promote them together, give the entry a `name`, and write * for {APP}"
+                "each image or version key in these files becomes a separate app; \
+                 to promote them together, give the entry in `apps` a `name`, and replace {APP} with *"
             ));
             self.add(None, fields, Vec::new());
         } else {
             self.notes.push(format!("all versions in these files are promoted together, as the app {project}"));
             if pins::change_separately(pins) {
-                self.warnings.push(format!("the versions of {project} usually change one by one; if they are separate apps, write {APP} into `file` or `path`"));
+                self.warnings.push(format!(
+                    "the versions in the app {project} usually change in separate commits; \
+                     if they belong to separate apps, add the placeholder {APP} to `file` or `path`"
+                ));
             }
             self.add(Some(project.into()), pins::fields(files, pins), Vec::new());
         }
@@ -194,12 +205,14 @@ impl Draft {
                 let mut names = (0..parts.len()).rev().map(|start| plain_name(&parts[start..].join("-")));
                 let Some(name) = names.find(|name| taken.insert(name.clone())) else {
                     self.notes.push(format!(
-                        "{pattern} is left out, because its name is taken; write an entry with a `name`"
+                        "the app in {pattern} is left out, because another app already has its name; \
+                         add an entry for it to `apps`, with a unique `name`"
                     ));
                     continue;
                 };
                 self.notes.push(format!(
-                    "{pattern} is called {name}, because an app needs a unique name that Kubernetes accepts"
+                    "the app in {pattern} is named {name}, because an app needs a unique name that is \
+                     valid in Kubernetes"
                 ));
                 let file_in = files.file_in.keys().cloned().zip(without_suffix(pattern)).collect();
                 let own = FieldPattern { file: pattern.clone(), file_in, ..FieldPattern::default() };

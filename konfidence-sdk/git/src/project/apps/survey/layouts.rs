@@ -238,9 +238,10 @@ impl Survey {
                 _ if !layouts.is_empty() => {}
                 Ok(proposal) => {
                     let why = proposal.warnings.iter().chain(&proposal.notes).next().cloned().unwrap_or_default();
-                    refusals.push(format!("{pattern} gives no app to promote; for example, {why}"));
+                    refusals
+                        .push(format!("the pattern {pattern} matches no app that can be promoted; for example, {why}"));
                 }
-                Err(why) => refusals.push(format!("{pattern} cannot be used: {why}")),
+                Err(why) => refusals.push(format!("the pattern {pattern} cannot be used: {why}")),
             }
         }
         layouts.sort_by_key(|layout| Reverse(layout.promotions));

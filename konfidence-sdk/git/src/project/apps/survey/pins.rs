@@ -183,7 +183,8 @@ pub(super) fn unusual_keys<'a>(pins: impl Iterator<Item = &'a Pin<'a>>, entries:
         pins.filter(|pin| !pin.is_usual).filter(is_written).filter_map(|pin| pin.exact_path.as_ref()).collect();
     (!paths.is_empty()).then(|| {
         format!(
-            "these keys were guessed to be versions: {}; keep only those of images and charts, because a release waits until the cluster shows its version",
+            "these keys were guessed to be versions: {}; keep only image and chart versions in `fields`, because a \
+             release waits until each of its versions is seen in the cluster",
             list(&Vec::from_iter(paths), ", ")
         )
     })
