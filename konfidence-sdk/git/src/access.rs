@@ -32,17 +32,18 @@ pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
         let (host, path) = identity(url.split(['?', '#']).next().unwrap_or_default());
         return Err(Fault::Repository(
             "url",
-            format!("the repository needs an HTTPS URL without credentials; write https://{host}/{path}"),
+            format!("the repository's URL must use HTTPS and contain no credentials; write https://{host}/{path}"),
         ));
     }
     let is_plain = |letter: char| letter.is_alphanumeric() || "._/-".contains(letter);
     if !branch.starts_with(char::is_alphanumeric) || !branch.chars().all(is_plain) || branch.contains("..") {
-        return Err(Fault::Repository("branch", format!("{branch:?} is not the name of a branch; correct it")));
+        return Err(Fault::Repository("branch", format!("{branch:?} is not a valid branch name; correct it")));
     }
     for file in target.fields.iter().map(|field| &field.file) {
         if file.split('/').any(|part| ["", ".", "..", ".git"].contains(&part)) || file.contains(char::is_control) {
             return Err(Fault::Target(format!(
-                "the file {file:?} needs a plain path from the repository's root, such as envs/dev/values.yaml"
+                "the file path {file:?} must be relative to the repository's root and \
+                 contain no `.`, `..` or `.git`, as in envs/dev/values.yaml"
             )));
         }
     }
@@ -51,13 +52,15 @@ pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
         .as_ref()
         .is_some_and(|it| !it.contains(" <") || !it.ends_with('>') || it.contains(char::is_control))
     {
-        return Err(Fault::Repository("author", "the author needs the form `Name <address>`".into()));
+        return Err(Fault::Repository("author", "the commit author must have the form `Name <address>`".into()));
     }
     let title = target.message.clone().unwrap_or_default();
     if ["{action}", "{stage}", "{versions}"].iter().fold(title, |title, name| title.replace(name, "")).contains('{') {
         return Err(Fault::Repository(
             "message",
-            "the message has an unknown placeholder; use {action}, {stage} or {versions}".into(),
+            "the commit message template has an unknown placeholder; the valid \
+             placeholders are {action}, {stage} and {versions}"
+                .into(),
         ));
     }
     Ok(())
@@ -70,7 +73,11 @@ pub(crate) fn validate(target: &GitTarget) -> Result<(), Fault> {
         return Err(Fault::Target(why.into()));
     }
     if target.fields.is_empty() || target.observe.is_empty() {
-        return Err(Fault::Target("a stage needs a field, and an Application or an object of Flux to observe".into()));
+        return Err(Fault::Target(
+            "a stage needs at least one field that holds a version, and an Argo CD Application or a Flux object \
+             whose status Konfidence can observe"
+                .into(),
+        ));
     }
     target.observe.iter().try_for_each(|name| Name::parse(name).map(drop))
 }
@@ -131,8 +138,9 @@ pub fn credentials(secret: &Secret, url: &str) -> Result<Credentials, String> {
     if origin(&text("url")) != origin(url) {
         let name = secret.metadata.name.as_deref().unwrap_or_default();
         return Err(format!(
-            "the Secret {name} is not meant for {}; write that into its key url, or name another Secret",
-            origin(url)
+            "the key `url` of the Secret {name} does not match the git host \
+             {host}; set the key to {host}, or use another Secret",
+            host = origin(url)
         ));
     }
     Ok(Credentials {

@@ -14,16 +14,17 @@ pub(crate) enum Fault {
     #[error("{0}")]
     Target(String),
     #[error(
-        "the project may not {deed}; have an admin run `konfidence setup`, or add that to the annotation {} of the namespace {project}",
+        "the project has no permission to {deed}; have an admin run `konfidence setup`, or \
+         add the permission to the annotation {} of the namespace {project}",
         GIT_ACCESS.name()
     )]
     NotAllowed { deed: String, project: String },
     /// The admin's list or the Secret is not usable.
     #[error("{0}")]
     Access(String),
-    #[error("the branch has no file {0}; push it, or correct the field")]
+    #[error("the git branch has no file {0}; push the file, or correct `file` in the field's definition")]
     NoFile(String),
-    #[error("{file} has no value at `{name}`; add it, or correct the field")]
+    #[error("{file} has no value at `{name}`; add the version there, or correct the field's definition")]
     NoValue { file: String, name: String },
     /// A value in git cannot be changed safely.
     #[error("{file}:{line}: {why}")]

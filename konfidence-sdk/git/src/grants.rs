@@ -45,9 +45,10 @@ impl Grants {
             others.extend(landscapes.iter().filter_map(|it| Some((it.name_any(), recorded_namespace(it)?.into()))));
             // Any user who may create a namespace can give it the label, so only the project's own Landscape counts (V10).
             if parent != namespace && others.values().all(|other| other != namespace) {
-                let remedy = "create one, or run `konfidence setup`";
-                allowed =
-                    Err(Fault::Access(format!("no Landscape of the project {parent} has this namespace; {remedy}")));
+                let remedy = "create a Landscape for it, or run `konfidence setup`";
+                allowed = Err(Fault::Access(format!(
+                    "this Stage's namespace belongs to no Landscape of the project {parent}; {remedy}"
+                )));
             }
             others.retain(|_, other| other != namespace);
         }
@@ -55,7 +56,9 @@ impl Grants {
         let names: BTreeSet<_> = allowed.iter().flatten().filter_map(|access| access.secret.clone()).collect();
         for name in names {
             let key = Key::<Secret>::new(&domain.settings.namespace, &name);
-            let missing = format!("the Secret {key} does not exist; run `konfidence setup` with KONFIDENCE_GIT_TOKEN");
+            let missing = format!(
+                "the Secret {key} does not exist; run `konfidence setup` with a git token in KONFIDENCE_GIT_TOKEN"
+            );
             secrets.insert(name, read.live().get(&key).await?.found().cloned().ok_or(Fault::Access(missing)));
         }
         let project = label(label::PROJECT).unwrap_or(parent.clone());

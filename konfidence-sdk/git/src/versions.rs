@@ -48,7 +48,11 @@ pub(crate) fn adoptable(
 ) -> Result<String, Fault> {
     let vector = vector_of(&crate::fields::versions(fields, values)?);
     if vector.len() > 4096 {
-        return Err(Fault::Versions("its versions have more than 4,096 characters together; split the app".into()));
+        return Err(Fault::Versions(
+            "the app's component names and versions add up to more than \
+             4,096 characters; split it into several apps"
+                .into(),
+        ));
     }
     Ok(vector)
 }
@@ -126,8 +130,10 @@ impl ReadVector {
             let digest = registry.resolve(&keyring.location(&image), &component.version).await;
             if digest.map_err(|why| Fault::Registry(foreign(&why.with_flag_remedy())))? != component.digest {
                 return Err(Fault::Versions(format!(
-                    "the tag {} of {} has moved since the vector was assembled; promote a newer vector, or add {{digest}} to its field",
-                    component.version, component.name
+                    "the tag {tag} of {name} points to a different digest than when the vector was assembled; promote \
+                     a newer vector, or pin the digest by adding the placeholder {{digest}} to the component's field",
+                    tag = component.version,
+                    name = component.name
                 )));
             }
         }

@@ -19,7 +19,7 @@ use crate::review::{LandscapeStage, run_of};
 
 /// The length of a description that every host shows.
 const MAX_LENGTH: usize = 140;
-const SHARED: &str = "Shared files, such as a base, were not examined";
+const SHARED: &str = "Shared files, such as a Kustomize base, were not examined";
 
 /// Returns the statuses by the numbers of their pull requests. One whose head has not been read gets none.
 pub(super) fn of_all(view: &View, now: Timestamp) -> BTreeMap<u64, GatesStatus> {
@@ -45,21 +45,26 @@ fn of_one(view: &View, open: &Open, now: Timestamp) -> Option<GatesStatus> {
         Content::NotRead => return None,
         Content::Read(effects) => of_cases(view.cases.get(&open.listed.request.number)?, effects.has_shared_files, now),
         Content::Refused(why) => GatesStatus::closed(format!("Not examined, because {why}")),
-        Content::Failed(_) => GatesStatus::closed("Not examined yet, because git has failed to read it"),
+        Content::Failed(_) => GatesStatus::closed(
+            "Not examined yet, because Konfidence could not read this pull request's changes from git",
+        ),
         Content::BeyondLimit => GatesStatus::closed(format!(
-            "Not examined, because more than {MAX_PULL_REQUESTS} pull requests are open; close some"
+            "Konfidence has not examined this pull request, because more than \
+             {MAX_PULL_REQUESTS} are open; close some of them"
         )),
     })
 }
 
 fn of_cases(cases: &[Case], has_shared_files: bool, now: Timestamp) -> GatesStatus {
     if cases.is_empty() {
-        return GatesStatus::open(format!("No later stage's own files change. {SHARED}"));
+        return GatesStatus::open(format!(
+            "No gate applies: the changed files belong to no stage after the first stage. {SHARED}"
+        ));
     }
     if let Some(case) = cases.iter().find(|case| case.closed_gates.is_none()) {
         return GatesStatus::closed(format!(
-            "Not examined yet, because {} has not been set up; see konfidence status",
-            case.name()
+            "Konfidence cannot check the gates yet, because {stage} has not been set up; see konfidence status",
+            stage = case.name()
         ));
     }
     let is_closed = |case: &&Case| case.objections().iter().any(|objection| objection.effect == Effect::WaitsForGates);
@@ -75,9 +80,9 @@ fn of_cases(cases: &[Case], has_shared_files: bool, now: Timestamp) -> GatesStat
     if evidence.len() > 1 {
         let without_run = evidence.iter().filter(|(has_run, _)| !has_run).count();
         text = format!(
-            "{text}; {} of {} changes have run in the stage before",
-            evidence.len() - without_run,
-            evidence.len()
+            "{text}; {count} of {total} version changes have run in their source stage",
+            count = evidence.len() - without_run,
+            total = evidence.len()
         );
     }
     GatesStatus::open(if has_shared_files { format!("{text}. {SHARED}") } else { text })
@@ -109,7 +114,7 @@ impl Case {
         let gate = gates.iter().find(|gate| gate.counts_votes).or(gates.first()).cloned().unwrap_or_default();
         let evidence = self.evidence(now).map(|(_, text)| format!("; {text}")).unwrap_or_default();
         if let Some(command) = self.command_for_votes(&gate) {
-            return format!("{} needs votes: {command}{evidence}", self.address.landscape);
+            return format!("{} needs approvals: {command}{evidence}", self.address.landscape);
         }
         let more = if gates.len() > 1 { format!(" and {} more", gates.len() - 1) } else { String::new() };
         let cause = format!("{} is held by {}{more}: {}", self.address.landscape, gate.name, gate.message);
@@ -135,7 +140,10 @@ impl Case {
     /// Returns whether its versions have run in the stage before, and a sentence about that. `None`: it changes no version.
     fn evidence(&self, now: Timestamp) -> Option<(bool, String)> {
         if self.change == ProposedChange::UnknownVersions {
-            return Some((false, format!("a version of {} cannot be read in it", self.name())));
+            return Some((
+                false,
+                format!("a version for {stage} is unreadable in this pull request", stage = self.name()),
+            ));
         }
         let first = self.versions.first()?;
         let more =
@@ -161,7 +169,7 @@ impl Case {
             _ if runs.first().is_some_and(|run| run.has_failed) => format!("{subject} has failed in {name}"),
             _ if runs.iter().any(|run| run.has_run) => return Some((true, format!("{subject} has run in {name}"))),
             _ if was_there || !runs.is_empty() => format!("{subject} is not confirmed to have run in {name}"),
-            Some(stage) => format!("{subject} has run in {}, and not in {name}", stage.landscape),
+            Some(stage) => format!("{subject} has run in {}, but not in {name}", stage.landscape),
             None => format!("{subject} has not run in {name}"),
         };
         Some((false, text))

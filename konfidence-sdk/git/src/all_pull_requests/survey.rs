@@ -113,7 +113,7 @@ impl Survey {
         let name = &branch.remote.branch;
         let known: Vec<_> = last.open.iter().filter(|open| open.branch.remote.branch == *name).collect();
         let mut listed = git.list_pull_requests(&branch.remote).await.unwrap_or_else(|why| {
-            self.faults.insert(format!("the pull requests into {name} cannot be listed: {why}"));
+            self.faults.insert(format!("the pull requests into the branch {name} cannot be listed: {why}"));
             // A gate that closes meanwhile is still shown on the known ones, if the host takes that.
             known.iter().map(|open| open.listed.clone()).collect()
         });
@@ -125,7 +125,10 @@ impl Survey {
             let head = &open.listed.request.head;
             count += usize::from(!open.is_among(own));
             if count > MAX_PULL_REQUESTS && !open.is_among(own) {
-                self.faults.insert(format!("more than {MAX_PULL_REQUESTS} pull requests into {name} are open, so some are not examined; close some"));
+                self.faults.insert(format!(
+                    "more than {MAX_PULL_REQUESTS} pull requests into the branch {name} are open, so \
+                     Konfidence does not check the gates for all of them; close some"
+                ));
                 open.content = Content::BeyondLimit;
             } else if let Some(same) =
                 known.iter().find(|it| it.listed.request.head == *head && it.content != Content::BeyondLimit)
@@ -197,7 +200,11 @@ impl Survey {
                     if let Some((head, _)) = self.shown.get_mut(&request.number) {
                         head.clear();
                     }
-                    self.faults.insert(format!("a pull request into {} has not got its status: {why}", remote.branch));
+                    self.faults.insert(format!(
+                        "Konfidence could not set the status `konfidence/gates` on a \
+                         pull request into the branch {branch}: {why}",
+                        branch = remote.branch
+                    ));
                 }
             }
         }

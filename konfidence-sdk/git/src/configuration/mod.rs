@@ -78,7 +78,7 @@ async fn history(git: &dyn Git, stage: &Branch, head: &str, paths: Vec<String>) 
     let history =
         git.history(&stage.remote, &HistoryRequest { head: head.into(), paths, ..HistoryRequest::default() }).await?;
     let revisions = history.map(|history| history.revisions).filter(|revisions| !revisions.is_empty());
-    revisions.ok_or_else(|| GitError::Refused("the repository shows no history".into()))
+    revisions.ok_or_else(|| GitError::Refused("Konfidence found no git history for the files of the app".into()))
 }
 
 impl Sides {
@@ -136,8 +136,10 @@ impl Sides {
         });
         let mut pairs = self.pairs(git, heads).await?;
         if pairs.len() > MAX_FILES {
-            comparison.gap =
-                Some(format!("the app has more than {MAX_FILES} files, so only those with its versions were compared"));
+            comparison.gap = Some(format!(
+                "the app has more than {MAX_FILES} files, so Konfidence \
+                 compared only the files that contain its versions"
+            ));
             pairs = self.pairs_of_fields();
         }
         let source_paths = [fields::files(&source.fields), pairs.keys().cloned().collect()].concat();
@@ -242,8 +244,10 @@ impl Sides {
             return *position;
         }
         comparison.gap = Some(format!(
-            "the recent history of {} has no version that {} has had, so only its last change of version was compared",
-            self.source.stage, self.target.stage
+            "the recent git history of {source} has no version in common with {target}, so the comparison \
+             covers only the configuration changes since the previous version of {source}",
+            source = self.source.stage,
+            target = self.target.stage
         ));
         let absent = id(&Versions::default());
         let before = seen.iter().find(|(own, _)| *own != seen[0].0);

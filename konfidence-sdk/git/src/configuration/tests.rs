@@ -113,7 +113,7 @@ fn v70_v72_the_list_has_what_came_with_the_new_versions() {
                 NEW,
                 ("cart/dev.env", "A=2"),
             ],
-            "A changed prod differed before",
+            "A changed prod already had a different value",
         ),
     ];
     for (commits, expected) in rows {

@@ -102,7 +102,7 @@ impl Configuration {
             };
             let own = match values {
                 _ if !key.has_differed => String::new(),
-                [None, None, _] => format!("{stage} differed before"),
+                [None, None, _] => format!("{stage} already had a different value"),
                 [_, _, Some(own)] => format!("{stage} has {own}"),
                 [_, _, None] => format!("{stage} does not set it"),
             };
@@ -156,19 +156,24 @@ pub fn configuration_lines(configuration: &Configuration, stage: &str, checkout:
     let [key_width, change_width] = [0, 1].map(|column| {
         rows.iter().map(|row| row[column].chars().count()).filter(|width| *width <= MAX_VALUE).max().unwrap_or(0)
     });
-    let mut lines =
-        vec![format!("{} changed this configuration with it, and {stage} does not have it:", configuration.source)];
+    let mut lines = vec![format!(
+        "{source} changed this configuration along with the version, and {stage} does not have these changes:",
+        source = configuration.source
+    )];
     // A CI system would take a line that begins with `::` for a command.
     lines.extend(rows.iter().map(|[key, change, own]| {
         format!("  {:key_width$}   {change:change_width$}   {own}", key.trim_start_matches([':', '#', ' ']))
     }));
     lines.extend(configuration.rest().map(|rest| format!("  {rest}")));
-    lines.push(format!("Add what {stage} needs to {}.", first_of(configuration.target_files(), 3, ", ")));
-    lines.extend(
-        values
-            .is_none()
-            .then(|| "To see the values, run this in a checkout of the repository after `git fetch`.".into()),
-    );
+    lines.push(format!(
+        "If {stage} needs any of these changes, add them to {files}.",
+        files = first_of(configuration.target_files(), 3, ", ")
+    ));
+    lines.extend(values.is_none().then(|| {
+        "To see the values of these keys, run this command again in a \
+         checkout of the repository, after `git fetch`."
+            .into()
+    }));
     lines.iter().map(|line| OneLine(line.trim_end()).to_string()).collect()
 }
 
@@ -181,9 +186,10 @@ impl Reading {
         };
         let configuration = Configuration::of(stored);
         let mut lines = vec![format!(
-            "### Configuration that {} changed with it, and {} does not have\n",
-            code(&stored.source),
-            code(stage)
+            "### Configuration that changed in {source} along with this \
+             version, and that {target} does not have\n",
+            source = code(&stored.source),
+            target = code(stage)
         )];
         for [key, change, own] in configuration.rows(stage, &self.values) {
             let own = if own.is_empty() { own } else { format!(", {}", code(&own)) };
@@ -192,11 +198,12 @@ impl Reading {
         lines.extend(configuration.rest().map(|rest| format!("* {rest}")));
         if stored.total > 0 {
             lines.push(format!(
-                "\nAdd what it needs to {}.",
-                first_of(configuration.target_files().into_iter().map(code), 3, ", ")
+                "\nIf {target} needs any of these changes, add them to {files}.",
+                target = code(stage),
+                files = first_of(configuration.target_files().into_iter().map(code), 3, ", ")
             ));
         }
-        lines.extend(stored.gap.iter().map(|gap| format!("\nKeys may be missing: {}", code(gap))));
+        lines.extend(stored.gap.iter().map(|gap| format!("\nThis list may be incomplete: {}", code(gap))));
         lines.join("\n") + "\n"
     }
 }

@@ -210,18 +210,28 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
     let approve = format!("`konfidence approve {subject} --to {}`", view.landscape);
     Some(match first.effect {
         Effect::WaitsForGates => {
-            let message = "the vector waits for the policies of the Stage; `konfidence status` shows their gates";
+            let message = "the vector is waiting for the gates of the Stage's policies to \
+                open; `konfidence status` shows the gates";
             (WaitingForPolicy, message.into())
         }
         Effect::WaitsForCluster => (ClusterUnreachable, first.text.clone()),
         Effect::Held => (
             Held,
             format!(
-                "it is held, because {reasons}; it goes on when that ends, or after an approval; review it with {approve}"
+                "the version is held, because {reasons}; the release continues when the cause is \
+                 gone, or after an approval; review the version with {approve}"
             ),
         ),
-        Effect::NeedsApproval => (Held, format!("it needs an approval, because {reasons}; review it with {approve}")),
-        Effect::Outdated => (Held, format!("{}, so it is offered again once it has run there", first.text)),
+        Effect::NeedsApproval => {
+            (Held, format!("the version needs an approval, because {reasons}; review it with {approve}"))
+        }
+        Effect::Outdated => (
+            Held,
+            format!(
+                "{source_changed}, so the version becomes a candidate again once it has run in the new source",
+                source_changed = first.text
+            ),
+        ),
         Effect::Withdrawn => (Held, first.text.clone()),
     })
 }

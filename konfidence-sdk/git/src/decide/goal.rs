@@ -85,11 +85,13 @@ fn reason_to_abort(view: &View, objections: &[Objection], is_proposed: bool) -> 
         return Some(withdrawal.text.clone());
     }
     if let Some(rejection) = view.source.rejected.as_ref().and_then(|offer| offer.status.as_ref()?.rejection.as_ref()) {
-        return Some(format!("{} has rejected it: {}", rejection.rejected_by, rejection.reason));
+        return Some(format!("{} has rejected the promotion: {}", rejection.rejected_by, rejection.reason));
     }
     let allowance = view.stage.value(&ALLOWANCE).filter(|allowance| allowance.activation == view.wanted.id);
     (objections.is_empty() && !is_proposed && allowance.is_some_and(|allowance| allowance.withholds)).then(|| {
-        "a step of the policy has less than all traffic, which a commit cannot give; set its traffic to 100".into()
+        "a step of the policy sends only part of the traffic to the new version, but a \
+         release through git cannot split traffic; set the step's traffic to 100"
+            .into()
     })
 }
 
@@ -109,7 +111,10 @@ fn after_failure<'a>(
     if is_successor && !failed.changed.is_empty() && failed.changed.is_disjoint(&replaced) {
         return (
             revert,
-            Some(Obstacle::Abort(format!("it has the versions of {}, which has failed: {reason}", failed.vector))),
+            Some(Obstacle::Abort(format!(
+                "this vector contains the same new versions as the failed vector {failed}: {reason}",
+                failed = failed.vector
+            ))),
         );
     }
     // A revert does not wait for the review of a newer vector, whose pull request is opened again afterwards.

@@ -25,18 +25,23 @@ pub(super) fn reverts_by_itself(record: &Record, field: &GitField) -> bool {
 /// Returns why the commit of `goal` may not be made, and notes in the record since when it waits for a consent.
 pub(super) fn check(view: &View, record: &mut Record, goal: &Goal<'_>) -> Option<Verdict> {
     if access::is_read_only(&view.target) {
-        let remedy = "remove its comments, such as `$imagepolicy`, and run `konfidence setup`";
+        let remedy = "to let Konfidence commit, remove that tool's marker comments (such as \
+            `$imagepolicy`) from the stage's files and run `konfidence setup`";
         return Some((
             InvalidLandscape,
-            format!("another updater writes this stage, so nothing is committed; {remedy}"),
+            format!(
+                "another tool, such as Flux's image automation, updates this stage's \
+                 versions in git, so Konfidence commits nothing; {remedy}"
+            ),
         ));
     }
     for sibling in &view.siblings {
         if let Some(field) = sibling.target.as_ref().and_then(|other| access::shared_field(&view.target, other)) {
             let message = format!(
-                "{} has the field `{}` too; give each stage a value of its own",
-                sibling.name,
-                fields::key(field)
+                "this stage and the stage {other} both keep their version in the \
+                 field `{field}`; give each stage its own field",
+                other = sibling.name,
+                field = fields::key(field)
             );
             return Some((InvalidLandscape, message));
         }
@@ -57,9 +62,15 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
     let downgraded = changing.into_iter().find(may_lose_data).filter(|_| goal.cause == Cause::Failure);
     let of_data = downgraded.map(|field| {
         let verb = if view.is_recall() { "resume" } else { "rollback" };
-        let remedy = format!("run `konfidence {verb} {}`, or set `revert: true` for its field", view.argument());
-        let message =
-            format!("an older {} could lose data, so it is not reverted automatically; {remedy}", field.component);
+        let remedy = format!(
+            "revert anyway with `konfidence {verb} {}`, or allow automatic \
+             reverts with `revert: true` on the component's field",
+            view.argument()
+        );
+        let message = format!(
+            "downgrading {component} could lose data, so Konfidence does not revert it automatically; {remedy}",
+            component = field.component
+        );
         (ReturnFailed, message)
     });
     of_data.or_else(|| form.risk(view, record, goal))

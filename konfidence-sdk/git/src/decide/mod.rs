@@ -151,9 +151,10 @@ fn keep_unreadable_record(view: &View, fault: &str, now: Timestamp) -> Vec<Step<
         return vec![confirm(&*view.stage), store(view, &Record::default())];
     }
     let message = format!(
-        "the record in the status of DeploymentTarget {} does not parse ({}), so nothing is written to git; upgrade the \
-         controllers if a newer release has written it, or else close this stage's open pull request and rebuild the record \
-         from git with `konfidence resume {}`",
+        "Konfidence cannot parse the state that it saved in the status of DeploymentTarget {} \
+         ({}), so it writes nothing to git; if a newer Konfidence release saved that state, \
+         upgrade the controllers; otherwise close this stage's open pull request and rebuild \
+         the state from git with `konfidence resume {}`",
         Key::of(&*view.deployment_target),
         foreign(fault),
         view.argument()

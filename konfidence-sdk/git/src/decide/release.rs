@@ -105,10 +105,14 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
 /// Returns what a revert or a rollback leaves undone (V31, V35).
 pub(crate) fn note_on_return(record: &Record) -> Option<String> {
     let amended = record.committed.as_ref().filter(|last| last.is_amended).and_then(|last| last.link.as_ref());
-    let amended = amended.map(|link| format!("only the versions are restored, and not the other changes of {link}"));
-    amended.or(record
-        .has_updater
-        .then(|| "a comment marks a field for another updater, which will undo this unless you suspend it".into()))
+    let amended = amended.map(|link| {
+        format!("this restores only the versions; the other changes from the pull request {link} stay in place")
+    });
+    amended.or(record.has_updater.then(|| {
+        "a marker comment in the file lets another tool update this version; \
+         suspend that tool, or it will undo the rollback"
+            .into()
+    }))
 }
 
 pub(super) fn link_to(view: &View, commit: &str) -> String {

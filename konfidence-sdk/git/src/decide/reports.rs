@@ -89,16 +89,17 @@ impl Findings<'_> {
             let is_in_git = view.record.committed.as_ref().is_some_and(|release| release.id == id);
             let running =
                 self.watch.map(|watch| watch.progress.clone()).filter(|it| is_in_git && it.0 == VectorDeployed);
-            return running.unwrap_or((Superseded, "the Stage asks for another vector".into()));
+            return running.unwrap_or((Superseded, "the Stage now specifies a different vector".into()));
         }
         if let Some(abort) = view.abort() {
             return (UpdateFailed, abort.to_string());
         }
         let record = &view.record;
         if record.pending.as_ref().is_some_and(|pending| view.is_active(&pending.release.id)) {
-            return self
-                .holdup()
-                .unwrap_or((Deploying, "the vector waits for the revert of the one that has failed".into()));
+            return self.holdup().unwrap_or((
+                Deploying,
+                "this vector is waiting until the failed release before it has been reverted".into(),
+            ));
         }
         let is_committed =
             record.pending.is_none() && record.committed.as_ref().is_some_and(|release| release.id == id);
@@ -113,7 +114,7 @@ impl Findings<'_> {
         let Some(committed) = &view.record.committed else {
             return obstacle.unwrap_or((Deploying, "git is being read".into()));
         };
-        let recommitting = (Returning, "its versions are being committed again".to_owned());
+        let recommitting = (Returning, "Konfidence is committing the active vector's versions to git again".to_owned());
         if committed.id == id {
             return match self.watch.map(|watch| watch.progress.clone()) {
                 Some(progress) if committed.phase == Phase::Running || progress.0 == ClusterUnreachable => progress,
@@ -125,29 +126,33 @@ impl Findings<'_> {
         match obstacle {
             None if committed.is_adopted && committed.phase.failure() == Some(Aborted::Automatically) => {
                 let remedy = if crate::access::is_read_only(&view.target) {
-                    "publish a corrected version for its updater".into()
+                    "publish a fixed version, so that the tool that updates this stage commits it".into()
                 } else {
-                    format!("commit a correction, or run `konfidence rollback {}`", view.argument())
+                    format!("commit a fix, or run `konfidence rollback {}`", view.argument())
                 };
                 (
                     Replaced,
                     format!(
-                        "{} has failed, and is not reverted because it was adopted from git; {remedy}",
-                        committed.vector
+                        "{vector} has failed, but Konfidence does not revert it, because someone else committed it; \
+                         {remedy}",
+                        vector = committed.vector
                     ),
                 )
             }
             _ if committed.phase.is_watched() && view.abort().is_some() => {
-                let remedy = "promote it again, or go back with `konfidence rollback`";
+                let remedy = "promote the vector in git again, or roll back with `konfidence rollback`";
                 (
                     Replaced,
                     format!(
-                        "git has the vector {}, which was overtaken before it became active; {remedy}",
-                        committed.vector
+                        "git still contains the vector {vector}, which never became active: a \
+                         newer vector superseded it and was then aborted; {remedy}",
+                        vector = committed.vector
                     ),
                 )
             }
-            _ if committed.phase.is_watched() && view.wanted.id != id => (Replaced, "git has a newer vector".into()),
+            _ if committed.phase.is_watched() && view.wanted.id != id => {
+                (Replaced, "git now contains a newer vector".into())
+            }
             Some((WaitingForMerge, why)) => (Returning, format!("the failed version still runs: {why}")),
             // Delivery announces this reason, and goes on when the obstacle is gone.
             Some((_, why)) => (ReturnFailed, format!("the failed version still runs: {why}")),
@@ -159,10 +164,14 @@ impl Findings<'_> {
     fn blindness(&self) -> Option<String> {
         self.view.observed.iter().find_map(|object| match &object.sight {
             Sight::Pods => None,
-            Sight::Elsewhere => Some(format!("the pods run in another cluster, so only the status of {} is judged", object.name)),
+            Sight::Elsewhere => Some(format!(
+                "the pods run in another cluster, so Konfidence judges the release only by the status of {object}",
+                object = object.name
+            )),
             Sight::NotGranted(namespace) => Some(format!(
-                "the pods in {namespace} may not be read, so only the status of {} is judged; an admin grants them with `konfidence setup`",
-                object.name
+                "Konfidence has no permission to read the pods in {namespace}, so it judges the release only by \
+                 the status of {object}; an admin can grant the permission with `konfidence setup`",
+                object = object.name
             )),
         })
     }

@@ -74,6 +74,6 @@ pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
     let more = ranked.len().checked_sub(MAX_SUSPECTS + 1).map(|more| format!("{} more", more + 1));
     match named.chain(more).collect::<Vec<_>>().join(", ") {
         named if named.is_empty() => named,
-        named => format!("; the cause may also be a commit of another writer: {named}"),
+        named => format!("; the failure may also be caused by someone else's commit: {named}"),
     }
 }

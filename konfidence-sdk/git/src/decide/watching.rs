@@ -100,7 +100,12 @@ pub(super) fn watch(
     // The same holds for our own push or merge, which may have arrived without an answer.
     let is_compared = is_explained && !(is_git_down && record.pending.is_some());
     let verdict = if drift.is_some() && verdict.state == State::Old && !is_compared {
-        Row { text: "a workload has got another version, and is being compared with git".into(), ..verdict }
+        Row {
+            text: "a workload runs an unexpected version; Konfidence is checking \
+                whether someone committed that version to git"
+                .into(),
+            ..verdict
+        }
     } else {
         verdict
     };
@@ -224,7 +229,11 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
     let has_run = release.phase == Phase::Running;
     let unready = if has_run && view.is_active(&release.id) { Deploying } else { Updating };
     if let Some(failure) = failure {
-        let remark = if release.is_adopted { "; it was adopted from git, so it is not reverted" } else { "" };
+        let remark = if release.is_adopted {
+            "; Konfidence does not revert this version, because someone else committed it"
+        } else {
+            ""
+        };
         return (if unready == Deploying { Deploying } else { DeploymentStalled }, format!("{failure}{remark}"));
     }
     if !has_run {
@@ -233,9 +242,11 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
         return match (verdict.state, verdict.source) {
             (State::Old | State::Waiting, Source::Applier) | (State::Waiting, _) => (WaitingForSync, text),
             (State::Old | State::Unknown, _) if is_early => {
-                (WaitingForSync, "git has the new version, and the cluster does not show it yet".into())
+                (WaitingForSync, "the new version is committed to git, but has not appeared in the cluster yet".into())
             }
-            (State::Old | State::Unknown, _) => (Unconfirmed, format!("the release is unconfirmed, because {text}")),
+            (State::Old | State::Unknown, _) => {
+                (Unconfirmed, format!("Konfidence cannot confirm that the release is running, because {text}"))
+            }
             _ => (Updating, text),
         };
     }
@@ -243,14 +254,17 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
     let timers = &release.timers;
     let has_lasted = timers.trouble_since.is_some_and(|since| after(since, GRACE) <= timers.calm_since.unwrap_or(now));
     match verdict.state {
-        State::Running if has_lasted => {
-            (unready, "the workloads have only just recovered, and are watched for a minute".into())
-        }
+        State::Running if has_lasted => (
+            unready,
+            "the workloads have just recovered, and must stay healthy for \
+             a minute before the stage is ready again"
+                .into(),
+        ),
         State::Running | State::Applied if !has_lasted => {
-            (VectorDeployed, "git has this vector, and the cluster runs it".into())
+            (VectorDeployed, "this vector is committed to git and running in the cluster".into())
         }
         _ if verdict.source == Source::Applier && !has_lasted => {
-            (VectorDeployed, "git has this vector, and the cluster runs it".into())
+            (VectorDeployed, "this vector is committed to git and running in the cluster".into())
         }
         _ => (unready, text),
     }

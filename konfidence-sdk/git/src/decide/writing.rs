@@ -210,7 +210,7 @@ fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
 
 fn waiting_for_merge(link: &str, remark: Option<&String>) -> Obstacle {
     let remark = remark.map(|remark| format!("; {}", foreign(remark))).unwrap_or_default();
-    Obstacle::Write((WaitingForMerge, format!("the pull request {link} waits for its merge{remark}")))
+    Obstacle::Write((WaitingForMerge, format!("the pull request {link} is waiting to be merged{remark}")))
 }
 
 /// Returns what follows from a pull request that is still wanted, and is not merged.
@@ -219,7 +219,7 @@ fn waiting(view: &View, record: &mut Record, pending: &Pending, proposal: &Propo
     if proposal.request.state != Closed {
         return waiting_for_merge(link, proposal.remark.as_ref());
     }
-    let closed = format!("its pull request {link} was {}", if proposal.is_deleted { "deleted" } else { "closed" });
+    let closed = format!("the pull request {link} was {}", if proposal.is_deleted { "deleted" } else { "closed" });
     if !view.is_active(&pending.release.id) {
         return Obstacle::Abort(closed);
     }

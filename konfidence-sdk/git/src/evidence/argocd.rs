@@ -13,16 +13,18 @@ use crate::observe::{Observed, Sight, cause, items, text};
 use crate::record::Health;
 
 pub(super) fn state(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> (State, String) {
+    let argo_application = &object.name;
     let health = health(check, object, application);
     match sync(check, object, application).filter(|_| !check.has_run()) {
         // While git is down, Argo CD still assesses what an earlier sync of this release has applied.
         Some(sync) if is_our_sync(check, object, application) && matches!(health.0, Failing(_)) => sync.max(health),
         Some(sync) => sync,
         None if check.has_run() && cannot_compare(application) && health.0 == Running => {
-            (Old, format!("cannot be compared with git{}", cause(&application.status["conditions"][0])))
+            let why = cause(&application.status["conditions"][0]);
+            (Old, format!("Argo CD cannot compare {argo_application} with git{why}"))
         }
         None if check.has_run() && is_failing(application) && health.0 == Running => {
-            (Old, format!("fails to sync{}", failure(application)))
+            (Old, format!("{argo_application} fails to sync{}", failure(application)))
         }
         None => health,
     }
@@ -55,6 +57,7 @@ fn mentions(value: &Value, tag: &str) -> bool {
 /// Returns what keeps the Application from having applied the release.
 fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Option<(State, String)> {
     let operation = operation(application);
+    let argo_application = &object.name;
     let name = &object.name.object;
     let is_ours = is_our_sync(check, object, application);
     let is_unread = object.synced_revision(check.target).is_some_and(|commit| !check.has_read(commit));
@@ -63,60 +66,81 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
         failed_hydration(application).filter(|_| !is_ours && check.has_fetched(object) != Some(true))
     {
         let is_suspect = check.has_values(text(&hydration["drySHA"]));
-        return Some((if is_suspect { Applied } else { Old }, format!("cannot be hydrated{}", cause(hydration))));
+        let message = format!("Argo CD cannot hydrate {argo_application}{}", cause(hydration));
+        return Some((if is_suspect { Applied } else { Old }, message));
     }
     Some(match phase(application) {
-        "Failed" | "Error" if is_ours => (Failed, format!("has failed to sync{}", failure(application))),
-        // After a restart, git has yet to be read at that commit. The failure may well be this release's.
-        "Failed" | "Error" if is_unread && check.has_new_attempt(object) => {
-            (Old, format!("has failed to sync a commit that has not been read yet{}", failure(application)))
+        "Failed" | "Error" if is_ours => {
+            (Failed, format!("{argo_application} has failed to sync{}", failure(application)))
         }
+        // After a restart, git has yet to be read at that commit. The failure may well be this release's.
+        "Failed" | "Error" if is_unread && check.has_new_attempt(object) => (
+            Old,
+            format!(
+                "{argo_application} has failed to sync a commit that Konfidence has not read from git yet{why}",
+                why = failure(application)
+            ),
+        ),
         // Argo CD has no field for this.
         _ if is_running && text(&operation["message"]).contains("blocked by sync window") => {
-            (Waiting, "waits until its sync window opens".into())
+            (Waiting, format!("{argo_application} is waiting for its sync window to open"))
         }
         // Argo CD prunes before it applies, so the workloads may not have the release yet.
-        _ if is_running && text(&operation["message"]).contains("pruning confirmation") => {
-            (Old, format!("waits until a person confirms what it prunes, as with `argocd app confirm-deletion {name}`"))
-        }
+        _ if is_running && text(&operation["message"]).contains("pruning confirmation") => (
+            Old,
+            format!(
+                "{argo_application} is waiting for someone to confirm pruning; \
+                 run `argocd app confirm-deletion {name}`"
+            ),
+        ),
         _ if is_ours && is_retrying(application) => {
-            (Failing(check.now), format!("keeps failing to sync{}", failure(application)))
+            (Failing(check.now), format!("{argo_application} keeps failing to sync{}", failure(application)))
         }
         _ if is_running && is_ours => {
             let state = if check.before(object).health == Health::Healthy { Applied } else { Waiting };
-            (state, format!("is being synced{}", cause(operation)))
+            (state, format!("{argo_application} is being synced{}", cause(operation)))
         }
         // A sync reports its revision only after its first step.
         _ if is_running && check.has_new_attempt(object) && result(application).is_null() => {
-            (Old, "has begun a sync".into())
+            (Old, format!("{argo_application} has begun a sync"))
         }
         _ if is_retrying(application) => {
-            let remedy = format!("correct that, and end the sync with `argocd app terminate-op {name}`");
-            (Old, format!("keeps failing in an earlier sync{}; {remedy}", failure(application)))
+            let remedy = format!("fix the error, then terminate the sync with `argocd app terminate-op {name}`");
+            let why = failure(application);
+            (Old, format!("{argo_application} is still retrying an earlier sync, which fails{why}; {remedy}"))
         }
-        _ if is_running => {
-            (Old, format!("runs an earlier sync; if that lasts, end it with `argocd app terminate-op {name}`"))
+        _ if is_running => (
+            Old,
+            format!(
+                "{argo_application} is still running an earlier sync; if the sync is \
+                 stuck, terminate it with `argocd app terminate-op {name}`"
+            ),
+        ),
+        _ if !application.operation.is_null() => (Old, format!("{argo_application} is about to be synced")),
+        _ if !has_compared_its_spec(application) => {
+            (Old, format!("the spec of {argo_application} has changed, and Argo CD has not compared it with git yet"))
         }
-        _ if !application.operation.is_null() => (Old, "is about to be synced".into()),
-        _ if !has_compared_its_spec(application) => (Old, "has changed, and waits for Argo CD to compare it".into()),
         _ if cannot_compare(application) && !is_ours => {
             // The commit can be the cause only if git answers, and the comparison worked before.
             let is_suspect = check.revisions.is_some() && !check.before(object).had_comparison_error;
             let why = cause(&application.status["conditions"][0]);
-            (if is_suspect { Applied } else { Old }, format!("cannot be compared with git{why}"))
+            (if is_suspect { Applied } else { Old }, format!("Argo CD cannot compare {argo_application} with git{why}"))
         }
-        _ if !is_ours && check.has_fetched(object) == Some(false) => {
-            (Old, "has yet to fetch the commit, which Argo CD does every three minutes by default".into())
-        }
+        _ if !is_ours && check.has_fetched(object) == Some(false) => (
+            Old,
+            format!(
+                "{argo_application} has not fetched the commit yet; by default, Argo CD polls git every three minutes"
+            ),
+        ),
         _ if !is_ours && out_of_sync(application).next().is_some() && !check.release.changed.is_empty() => {
             if syncs_by_itself(application) {
-                (Old, "has not begun to sync; a sync window may be closed".into())
+                (Old, format!("{argo_application} has not begun to sync; a sync window may be closed"))
             } else {
-                (Old, format!("waits for a sync by hand, as with `argocd app sync {name}`"))
+                (Old, format!("{argo_application} is waiting for a manual sync; run `argocd app sync {name}`"))
             }
         }
         _ if text(&application.status["reconciledAt"]) < text(&operation["finishedAt"]) => {
-            (Waiting, "waits for Argo CD to assess it after its sync".into())
+            (Waiting, format!("{argo_application} has synced, but Argo CD has not reassessed its health yet"))
         }
         _ => return None,
     })
@@ -132,28 +156,39 @@ fn failure(application: &Body) -> String {
 }
 
 fn health(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> (State, String) {
+    let argo_application = &object.name;
     let word = health_word(application);
-    let says =
-        format!("is {}{}", if word.is_empty() { "not assessed" } else { word }, cause(&application.status["health"]));
+    let status = if word.is_empty() { "not assessed" } else { word };
+    let health_report = format!("{argo_application} is {status}{}", cause(&application.status["health"]));
     let has_others = has_resource(application, "Rollout") || check.has_unread_pods(object, application);
     let has_daemons = object.sight != Sight::Pods && has_resource(application, "DaemonSet");
     let workloads_decide = !object.workloads.is_empty() && !has_daemons && !has_resource(application, "Rollout");
     let pods_decide = workloads_decide && object.sight == Sight::Pods && !has_others;
     let present = object.before().health;
     match word {
-        "Healthy" if out_of_sync(application).next().is_some() => (Running, "is healthy, but out of sync".into()),
-        "Healthy" => (Running, "is synced and healthy".into()),
-        // A suspended CronJob gives the same word as a paused Rollout.
-        "Suspended" if workloads_decide => (Running, says),
-        "Suspended" => (Waiting, "is paused until a person resumes it".into()),
-        _ if present <= check.before(object).health && workloads_decide => (Running, says),
-        _ if present <= check.before(object).health => {
-            (Unhealthy, format!("{says}, as it was before the commit; it confirms a release once it is healthy"))
+        "Healthy" if out_of_sync(application).next().is_some() => {
+            (Running, format!("{argo_application} is healthy, but out of sync"))
         }
+        "Healthy" => (Running, format!("{argo_application} is synced and healthy")),
+        // A suspended CronJob gives the same word as a paused Rollout.
+        "Suspended" if workloads_decide => (Running, health_report),
+        "Suspended" => (Waiting, format!("{argo_application} is paused until a person resumes it")),
+        _ if present <= check.before(object).health && workloads_decide => (Running, health_report),
+        _ if present <= check.before(object).health => (
+            Unhealthy,
+            format!(
+                "{health_report}; the Application was already unhealthy before the commit, and \
+                 Konfidence can confirm the release only once it is healthy"
+            ),
+        ),
         // The pods have their own rows, so this is about another resource.
-        "Degraded" if pods_decide => (Unhealthy, format!("{says}; fix the resource that Argo CD names")),
-        _ if pods_decide => (Waiting, format!("{says}, and confirms the release once it is healthy")),
-        "Degraded" => (Failing(check.now), says),
-        _ => (Applied, says),
+        "Degraded" if pods_decide => {
+            (Unhealthy, format!("{health_report}; fix the resource that Argo CD reports as degraded"))
+        }
+        _ if pods_decide => {
+            (Waiting, format!("{health_report}; Konfidence confirms the release once the Application is healthy"))
+        }
+        "Degraded" => (Failing(check.now), health_report),
+        _ => (Applied, health_report),
     }
 }

@@ -160,8 +160,8 @@ pub(super) fn rows(
     for object in observed {
         let (new, mut others): (Vec<_>, Vec<_>) =
             uses_of(check, component, object).into_iter().partition(|it| component.has_version_of(it.image));
-        let has = format!("has {}", component.label());
-        rows.extend(new.iter().map(|it| Row::workload(State::Running, &it.subject, &has)));
+        let label = component.label();
+        rows.extend(new.iter().map(|it| Row::workload(State::Running, format!("{} has {label}", it.subject))));
         seen_in.extend(new.iter().filter(|it| !it.is_hook).map(|it| it.subject.clone()));
         // Where components share an image, a workload may have the version of another one.
         others.retain(|it| check.owners(it.image).all(|owner| !owner.has_version_of(it.image)));
@@ -176,11 +176,8 @@ pub(super) fn rows(
             }
         }
         for deleted in object.missing.iter().map(ToString::to_string).filter(|name| earlier.contains(name)) {
-            rows.push(Row::workload(
-                State::Unhealthy,
-                &deleted,
-                &format!("is deleted; have {} apply it again", object.name),
-            ));
+            let text = format!("{deleted} has been deleted; sync {} to recreate it", object.name);
+            rows.push(Row::workload(State::Unhealthy, text));
             seen_in.insert(deleted);
         }
     }
@@ -188,37 +185,47 @@ pub(super) fn rows(
 }
 
 fn changed_by_hand(component: &Component<'_>, other: &Use<'_>) -> Row {
-    let predicate = format!(
-        "runs {} {}, but git has {}; have Argo CD or Flux apply it again, or release the version that should run",
-        component.name,
-        split(other.image).1,
-        component.version
+    let text = format!(
+        "{workload} runs {name} {running}, but git has {committed}; have Argo CD or Flux apply \
+         the version from git again, or release the version that should run",
+        workload = other.subject,
+        name = component.name,
+        running = split(other.image).1,
+        committed = component.version
     );
-    Row::workload(State::Old, &other.subject, &predicate)
+    Row::workload(State::Old, text)
 }
 
 /// Returns the row of a workload that has yet to get a new version.
 fn lacking(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &Observed, other: &Use<'_>) -> Row {
-    let old = format!("{} {}", component.name, split(other.image).1);
+    let workload = &other.subject;
+    let old_version = format!("{} {}", component.name, split(other.image).1);
     match object.name.kind {
         _ if other.is_hook && check.release.goes_back => {
-            Row::workload(State::Running, &other.subject, "need not run again")
+            Row::workload(State::Running, format!("{workload} need not run again"))
         }
         Kind::Application if other.is_hook => {
             let sync = format!("`argocd app sync {}`", object.name.object);
-            let predicate = format!("has last run with {old}, and Argo CD does not sync for a hook alone; run {sync}");
-            Row::applier(State::Waiting, format!("the hook {}", other.subject), &predicate)
+            let text = format!(
+                "the hook {workload} last ran with {old_version}, and Argo CD does not \
+                 start a sync when only a hook has changed; run {sync}"
+            );
+            Row::applier(State::Waiting, text)
         }
         _ if component.version.tag.parse::<f64>().is_ok_and(|number| split(other.image).1.parse() == Ok(number)) => {
-            let predicate =
-                format!("has {old}, because YAML reads {} as a number; put it in quotes", component.version.tag);
-            Row::workload(State::Old, &other.subject, &predicate)
+            let tag = &component.version.tag;
+            let text = format!(
+                "{workload} has {old_version}, because YAML reads the tag {tag} as a number; put the tag in quotes"
+            );
+            Row::workload(State::Old, text)
         }
         Kind::HelmRelease if !check.has_new_attempt(object) => super::flux::awaits_values(object, component),
         _ => {
-            let predicate =
-                format!("still has {old}; a parent may have yet to sync, or another file overrides the field");
-            Row::workload(State::Old, &other.subject, &predicate)
+            let text = format!(
+                "{workload} still has {old_version}; a parent Application or Kustomization may \
+                 not have synced yet, or another file may override the version"
+            );
+            Row::workload(State::Old, text)
         }
     }
 }

@@ -76,12 +76,12 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    fn applier(state: State, subject: impl std::fmt::Display, predicate: &str) -> Self {
-        Self { state, source: Source::Applier, component: None, text: format!("{subject} {predicate}"), slow_pod: None }
+    fn applier(state: State, text: String) -> Self {
+        Self { state, source: Source::Applier, component: None, text, slow_pod: None }
     }
 
-    fn workload(state: State, subject: impl std::fmt::Display, predicate: &str) -> Self {
-        Self { source: Source::Workload, ..Self::applier(state, subject, predicate) }
+    fn workload(state: State, text: String) -> Self {
+        Self { source: Source::Workload, ..Self::applier(state, text) }
     }
 
     fn about(self, component: &Component<'_>) -> Self {
@@ -140,22 +140,22 @@ impl<'a> ReleaseCheck<'a> {
         if let Some((object, other)) = observed.iter().find_map(|it| Some((it, it.shared_with.as_ref()?)))
             && own.is_empty()
         {
-            let predicate =
-                format!("is observed by {other} too, so it cannot confirm this stage; observe an object of its own");
-            table.rows.push(Row::applier(State::Old, &object.name, &predicate));
+            let text = format!(
+                "{object} is also observed for the stage {other}, so its status cannot confirm this stage's release; \
+                 under `argocd` or `flux` in konfidence.yaml, name an object that deploys only this stage",
+                object = object.name
+            );
+            table.rows.push(Row::applier(State::Old, text));
         }
         table
     }
 
     fn applier_row(&self, object: &Observed) -> Option<Row> {
         let Some(body) = &object.body else {
-            return Some(Row::applier(
-                State::Unhealthy,
-                &object.name,
-                "does not exist; create it, or correct its name",
-            ));
+            let text = format!("{} does not exist; create it, or correct its name", object.name);
+            return Some(Row::applier(State::Unhealthy, text));
         };
-        let (state, predicate) = match object.name.kind {
+        let (state, text) = match object.name.kind {
             Kind::Application => argocd::state(self, object, body),
             Kind::HelmRelease => flux::helm_release(self, object, body),
             Kind::Kustomization => flux::kustomization(self, object, body),
@@ -168,7 +168,7 @@ impl<'a> ReleaseCheck<'a> {
             (_, State::Applied) => State::Waiting,
             _ => state.min(State::Unhealthy),
         };
-        Some(Row::applier(state, &object.name, &predicate))
+        Some(Row::applier(state, text))
     }
 
     fn has_run(&self) -> bool {
@@ -234,9 +234,12 @@ pub(crate) fn judge(
             row.text = format!("{}, {}", in_cluster(cluster).trim_start(), row.text);
         }
         if release.is_adopted && release.required.is_empty() && table.seen_in.is_empty() {
-            let remedy =
-                "shows none of the versions; name the `image` of a field, or observe the object that deploys them";
-            table.rows.push(Row::applier(State::Unknown, &objects[0].name, remedy));
+            let text = format!(
+                "{object} shows none of the versions that are in git; in konfidence.yaml, set `image` on a field, or \
+                 name the object that deploys those versions under `argocd` or `flux`",
+                object = objects[0].name
+            );
+            table.rows.push(Row::applier(State::Unknown, text));
         }
         verdicts.push(verdict(&table.rows, release));
         release.fetched_by.extend(table.fetched_by);
@@ -276,7 +279,10 @@ pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
     };
     let unknown = |text| Row { state: State::Unknown, source: Source::Workload, component: None, text, slow_pod: None };
     let unseen = release.required.iter().filter(|name| !has_run && !is_shown(name)).map(|name| {
-        unknown(format!("no workload uses {name}; correct its field's `image`, or observe the object that deploys it"))
+        unknown(format!(
+            "no workload uses the component {name}; in konfidence.yaml, correct `image` on the component's field, or \
+             name the object that deploys the component under `argocd` or `flux`"
+        ))
     });
     let mut worst = rows.iter().filter(counts).cloned().chain(unseen).max_by_key(rank);
     if let Some(applier) = worst.as_mut().filter(|row| row.source == Source::Applier && row.state >= State::Applied)
@@ -287,6 +293,6 @@ pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
     }
     worst.unwrap_or_else(|| match rows.first() {
         Some(row) => Row { state: State::Running, ..row.clone() },
-        None => unknown("nothing is observed".into()),
+        None => unknown("Konfidence observes no object for this stage".into()),
     })
 }

@@ -45,19 +45,21 @@ pub(super) fn row(check: &ReleaseCheck<'_>, workload: &Workload) -> Option<Row> 
     }
     let troubled = workload.pods.iter().filter_map(|pod| Some((pod, pod.trouble(check.now)?)));
     let rows = troubled.filter_map(|(pod, trouble)| {
-        let says = format!("has the pod {}, which {}", pod.name, trouble.text);
+        let says = format!("{name} has the pod {}, which {}", pod.name, trouble.text);
         let is_own = check.has_made(workload, pod);
         if is_own && (trouble.is_pull || !is_shared) {
             let last_seen = trouble.recovery.map_or(check.now, |(crashed, _)| crashed);
-            return Some(Row::workload(Failing(last_seen), name, &says));
+            return Some(Row::workload(Failing(last_seen), says));
         }
         if pod.blocks && !is_own {
             let command = format!("`kubectl -n {} delete pod {}`", name.namespace, pod.name);
             let says = format!(
-                "replaces its pod {} of an earlier version only after {command}; that pod {}",
-                pod.name, trouble.text
+                "{name} will not replace its pod {pod}, which has an earlier \
+                 version, until you run {command}; that pod {problem}",
+                pod = pod.name,
+                problem = trouble.text
             );
-            return Some(Row::workload(Unhealthy, name, &says));
+            return Some(Row::workload(Unhealthy, says));
         }
         // The pod of a release that has failed is about to be replaced, and is no cause that this one shares.
         let baseline = &check.release.baseline;
@@ -65,18 +67,18 @@ pub(super) fn row(check: &ReleaseCheck<'_>, workload: &Workload) -> Option<Row> 
             baseline.templates.contains(&pod.template) && !baseline.proven_templates.contains(&pod.template);
         let is_replaced = (is_ours || is_unproven) && !is_shared && workload.progress != Progress::Done;
         let is_leftover = !is_own && (is_job || is_replaced);
-        (!is_leftover).then(|| {
-            Row::workload(Unhealthy, name, &format!("{says}; {}", other_cause(is_own, check.release.is_adopted)))
-        })
+        (!is_leftover)
+            .then(|| Row::workload(Unhealthy, format!("{says}; {}", other_cause(is_own, check.release.is_adopted))))
     });
     rows.max_by_key(|row| row.state).or_else(|| rollout(check, workload, is_ours && !is_shared))
 }
 
 fn other_cause(is_own_pod: bool, is_adopted: bool) -> &'static str {
     if is_own_pod {
-        "the previous version fails too, so fix what both need"
+        "the previous version fails too, so look for a cause that affects both versions"
     } else if is_adopted {
-        "no adopted version is seen in that pod; if a tag is a number, check that it has quotes"
+        "the failing pod runs none of the versions that Konfidence adopted from git; if an \
+         image tag looks like a number, check that it is quoted in the YAML file"
     } else {
         "this release has not changed that pod"
     }
@@ -100,8 +102,8 @@ fn rollout(check: &ReleaseCheck<'_>, workload: &Workload, is_ours: bool) -> Opti
         Progress::Paused(text) | Progress::Rolling(text) => (Waiting, &**text),
     };
     let Some(pod) = delayed.filter(|_| state != Running) else {
-        return Some(Row::workload(state, &workload.name, text));
+        return Some(Row::workload(state, format!("{} {text}", workload.name)));
     };
-    let row = Row::workload(state, &workload.name, &format!("{text}, and its pod {pod}"));
+    let row = Row::workload(state, format!("{} {text}, and its pod {pod}", workload.name));
     Some(Row { slow_pod: Some(format!("in {}, the pod {pod}", workload.name)), ..row })
 }

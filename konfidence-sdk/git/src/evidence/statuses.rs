@@ -26,7 +26,7 @@ pub(super) fn rows(check: &ReleaseCheck<'_>, component: &Component<'_>, observed
 }
 
 fn applied(object: &Observed, component: &Component<'_>) -> Row {
-    Row::applier(State::Running, &object.name, &format!("has applied {}", component.label()))
+    Row::applier(State::Running, format!("{} has applied {}", object.name, component.label()))
 }
 
 /// Returns a chart's version without a `v` and without the digest of its artifact. Helm stores a plus as an underscore.
@@ -91,7 +91,12 @@ fn application(
     let is_old =
         !is_other_charts && sources.iter().any(|source| is_same_chart_version(&revision(source), &replaced.tag));
     is_old.then(|| {
-        Row::applier(State::Old, &object.name, &format!("has yet to get {} from its parent", component.label()))
+        let text = format!(
+            "{argo_application} has not received {version} from its parent Application yet",
+            argo_application = object.name,
+            version = component.label()
+        );
+        Row::applier(State::Old, text)
     })
 }
 
@@ -184,12 +189,14 @@ fn kustomization(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &O
     if checks_health && !has_helm_release {
         return Some(applied(object, component));
     }
-    let remedy = "have an admin run `konfidence setup`, which grants its pods, give it `wait: true`, or observe its workloads and HelmReleases";
-    Some(Row::applier(
-        State::Unknown,
-        &object.name,
-        &format!("does not show whether {} runs; {remedy}", component.label()),
-    ))
+    let remedy = "have an admin run `konfidence setup` so that Konfidence may read the pods, or set `wait: true` on \
+        the Kustomization, or list its workloads and HelmReleases under `flux` in konfidence.yaml";
+    let text = format!(
+        "the status of {kustomization} does not show whether {version} is running; {remedy}",
+        kustomization = object.name,
+        version = component.label()
+    );
+    Some(Row::applier(State::Unknown, text))
 }
 
 #[cfg(test)]

@@ -47,9 +47,10 @@ fn v15_v20_the_verdict_before_and_after_a_release_has_run() {
 
 #[test]
 fn v20_an_applier_that_waits_or_fails_names_the_slow_pod() {
-    let pod = Row { slow_pod: Some("web-1 is Pending".into()), ..Row::workload(Applied, "Deployment", "has 0 of 1") };
+    let pod =
+        Row { slow_pod: Some("web-1 is Pending".into()), ..Row::workload(Applied, "Deployment has 0 of 1".into()) };
     for state in [Applied, FAILING, Failed] {
-        let rows = [pod.clone(), Row::applier(state, "HelmRelease", "waits")];
+        let rows = [pod.clone(), Row::applier(state, "HelmRelease waits".into())];
         assert_eq!(verdict(&rows, &Release::default()).text, "web-1 is Pending, and HelmRelease waits");
     }
 }

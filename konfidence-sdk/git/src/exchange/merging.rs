@@ -14,9 +14,9 @@ impl Exchange {
         let request = &proposal.request;
         let claim = Claim { number: request.number, goes_back: pending.release.goes_back, now: self.now };
         proposal.remark = if request.is_draft {
-            Some("it is a draft, and is merged once it is marked as ready".into())
+            Some("the pull request is a draft; Konfidence merges it once it is marked as ready".into())
         } else if proposal.content != Some(Content::Release) {
-            Some("another writer has pushed to it, so merge it by hand".into())
+            Some("someone else has pushed to the pull request, so merge it by hand".into())
         } else if self.is_still_allowed(git, pending, request).await == Some(true) {
             self.merge_in_turn(git, turns, request, claim).await
         } else {
@@ -42,7 +42,13 @@ impl Exchange {
     async fn merge_in_turn(&self, git: &dyn Git, turns: &Turns, request: &PullRequest, claim: Claim) -> Option<String> {
         let remote = &self.question.remote;
         // It does not name the other one, so that the Stages of all that wait are not written after each merge.
-        let in_line = || Some("the host merges only what is up to date, so it waits for its turn".into());
+        let in_line = || {
+            Some(
+                "the git host merges only up-to-date branches, so Konfidence updates and merges its pull \
+                 requests one at a time, and another pull request is ahead of this one"
+                    .into(),
+            )
+        };
         if turns.of(remote, |queue| queue.ahead_of(claim)).is_some() && !claim.goes_back {
             return in_line();
         }
@@ -51,14 +57,18 @@ impl Exchange {
             Ok(MergeOutcome::Merged) => None,
             Ok(MergeOutcome::Checking(why)) => {
                 turns.of(remote, |queue| _ = (claim.goes_back && queue.is_needed).then(|| queue.take(claim)));
-                return Some(format!("it is merged once the host allows that: {why}"));
+                return Some(format!("Konfidence merges the pull request once the git host allows it: {why}"));
             }
             Ok(MergeOutcome::Behind) if turns.of(remote, |queue| queue.take(claim)).is_err() => return in_line(),
             Ok(MergeOutcome::Behind) => match git.update_branch(remote, request).await {
-                Ok(()) => return Some("it is being brought up to date with its branch".into()),
-                Err(why) => Some(format!("it is behind its branch, and could not be updated: {why}")),
+                Ok(()) => {
+                    return Some("Konfidence is bringing the pull request up to date with its base branch".into());
+                }
+                Err(why) => {
+                    Some(format!("the pull request is behind its base branch, and could not be updated: {why}"))
+                }
             },
-            Err(why) => Some(format!("it is merged once the host allows that: {why}")),
+            Err(why) => Some(format!("Konfidence merges the pull request once the git host allows it: {why}")),
         };
         turns.of(remote, |queue| queue.end(claim));
         obstacle

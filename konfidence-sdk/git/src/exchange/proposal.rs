@@ -44,8 +44,8 @@ pub(super) enum Content {
 /// After so many polls without a change, the host is asked about an app's pull request only in one of as many.
 const RESTING: u32 = 15;
 
-const CLOSING: &str = "Konfidence closes this pull request, because the stage has changed or has to go back. \
-    Its branch stays, with the changes that were added to it.";
+const CLOSING: &str = "Konfidence has closed this pull request, because the stage has changed since it was opened, or \
+    has to be rolled back. The pull request's branch is kept, with any commits that were added to it.";
 
 impl Proposal {
     /// Returns whether it has more than the commit that was `pushed`.
@@ -88,10 +88,10 @@ impl Exchange {
 
     pub(super) fn status(&self, content: Option<Content>, histories: &Histories) -> GatesStatus {
         if content == Some(Content::OtherVersions) {
-            return GatesStatus::closed("another writer has pushed other versions to it");
+            return GatesStatus::closed("someone else has changed the versions in this pull request");
         }
         let Some(candidate) = &self.question.candidate else {
-            return GatesStatus::closed("its version has not been checked");
+            return GatesStatus::closed("Konfidence has not checked the version in this pull request yet");
         };
         let first = objections(candidate, histories).into_iter().next();
         first.map_or(GatesStatus::open("The gates are open"), |objection| GatesStatus::closed(objection.text))
@@ -163,12 +163,18 @@ impl Exchange {
             self.merge(git, turns, pending, &mut proposal).await;
         } else if !status.is_open {
             let has_other_versions = proposal.content == Some(Content::OtherVersions);
-            let advice = if has_other_versions { "undo that or close it" } else { "do not merge it yet" };
+            let advice = if has_other_versions {
+                "undo that change or close the pull request"
+            } else {
+                "do not merge the pull request yet"
+            };
             proposal.remark = Some(format!("{}, so {advice}", status.description));
         }
         // Without its status, a host that requires that never allows the merge. So this cause comes first.
         if let Some(why) = failure {
-            let failure = format!("the host could not be told of its gates: {why}");
+            let failure = format!(
+                "Konfidence could not report the state of the gates to the pull request on the git host: {why}"
+            );
             let parts = if status.is_open {
                 [Some(failure), proposal.remark.take()]
             } else {

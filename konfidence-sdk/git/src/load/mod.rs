@@ -212,7 +212,9 @@ pub(crate) async fn load(
         && read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1
     {
         Err(Fault::Target(
-            "the landscape has several Stages, which would share its fields; give each a Landscape of its own".into(),
+            "the landscape has several Stages, which would all write their versions to \
+             the same fields in git; give each Stage its own Landscape"
+                .into(),
         ))
     } else {
         grants.admit(&target)

@@ -96,7 +96,8 @@ pub(super) async fn load(
         // Without the Landscapes of its project, a Stage cannot look for its source.
         None if domain.cluster.get().is_none() => {}
         None => {
-            source.fault = named_by(&view.target).map(|name| format!("{name} is not set up; run `konfidence setup`"));
+            source.fault = named_by(&view.target)
+                .map(|name| format!("the source stage {name} is not set up; run `konfidence setup`"));
         }
     }
     Ok(source)

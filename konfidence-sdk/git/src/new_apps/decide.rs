@@ -37,7 +37,7 @@ pub(super) fn decide(view: &View, now: Timestamp) -> Plan<NewApps> {
             plan.wake_at(after(now, view.interval));
             return plan;
         }
-        Some(Err(why)) => vec![format!("new apps cannot join: {why}")],
+        Some(Err(why)) => vec![format!("new apps cannot be added to the project: {why}")],
         None => Vec::new(),
     };
     plan.steps.extend(report(view.template.as_deref(), Some(&waiting), now));

@@ -194,7 +194,10 @@ impl Domain for NewApps {
         if report.step.action == Action::Create {
             memory.has_tried = true;
             memory.refusal = report.result.as_ref().err().map(|failure| {
-                format!("the objects of a new app cannot be created: {failure}; have an admin run `konfidence setup`")
+                format!(
+                    "Konfidence cannot create the Kubernetes objects for a new app: \
+                     {failure}; have an admin run `konfidence setup`"
+                )
             });
         }
         Vec::new()

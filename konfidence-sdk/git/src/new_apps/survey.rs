@@ -49,12 +49,15 @@ pub(super) async fn run(
     last: Option<Arc<Survey>>,
     now: Timestamp,
 ) -> Result<Arc<Survey>, String> {
-    const UNFINISHED: &str = "the project's set-up has not finished; have an admin run `konfidence setup` again";
+    const UNFINISHED: &str = "`konfidence setup` has not finished for this project; have an admin run it again";
     const CONNECTING: &str = "a cluster has not answered yet";
     let Inputs { project, record, allowed, secret, landscapes, targets } = &*inputs;
     let apps = record.file.as_deref().and_then(Apps::parse).ok_or(UNFINISHED)??;
     let secret = secret.as_ref().ok_or(UNFINISHED)?;
-    let clusters = ports.clusters.as_deref().ok_or("this program reads no cluster; give it `with_clusters`")?;
+    let clusters = ports.clusters.as_deref().ok_or(
+        "no cluster can be read, because the program that embeds the SDK \
+         has not called `GitReleases::with_clusters`",
+    )?;
     let git = &*ports.git;
     let mut heads = Vec::new();
     for stage in &apps.environments {

@@ -48,12 +48,17 @@ pub(crate) fn cache_of(
         Some(kubeconfig) => Some(kubeconfig.as_str()),
         None => {
             return Err(Blind::Lost(format!(
-                "is not granted; have an admin run `konfidence cluster grant {cluster} --from-context CONTEXT`"
+                "cannot be read, because the project has no credentials for that cluster; have an \
+                 admin run `konfidence cluster grant {cluster} --from-context CONTEXT`"
             )));
         }
     };
-    let clusters =
-        clusters.ok_or_else(|| Blind::Lost("cannot be read by this program; give it `with_clusters`".into()))?;
+    let clusters = clusters.ok_or_else(|| {
+        Blind::Lost(
+            "cannot be read, because the program that embeds the SDK has not called `GitReleases::with_clusters`"
+                .into(),
+        )
+    })?;
     Ok(clusters.watch(kubeconfig))
 }
 

@@ -122,8 +122,9 @@ impl ClusterCache {
         if !state.may_read(&format!("{:?}", name.kind)) {
             let command = if name.cluster.is_empty() { "setup" } else { "cluster grant" };
             return Err(Blind::Lost(format!(
-                "forbids listing the kind {:?}; have an admin run `konfidence {command}`",
-                name.kind
+                "does not allow Konfidence to list {kind:?} objects; have an admin run \
+                 `konfidence {command}` to grant the RBAC permission",
+                kind = name.kind
             )));
         }
         // Only projects that may read all namespaces see the same.

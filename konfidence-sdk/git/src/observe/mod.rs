@@ -60,7 +60,8 @@ impl Name {
             return Ok(Self { cluster: String::new(), kind, namespace: namespace.into(), object: object.into() });
         }
         Err(Fault::Target(format!(
-            "{text:?} cannot be observed; write KIND/NAMESPACE/NAME with Application, HelmRelease, Kustomization, Deployment or StatefulSet"
+            "{text:?} does not name an object that Konfidence can observe; write KIND/NAMESPACE/NAME, where KIND is \
+             Application, HelmRelease, Kustomization, Deployment or StatefulSet"
         )))
     }
 }

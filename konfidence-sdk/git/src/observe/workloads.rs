@@ -172,7 +172,7 @@ fn progress(kind: WorkloadKind, body: &Body) -> Progress {
         WorkloadKind::Job if holds("Failed") => {
             Progress::Failed(format!("has failed{}", cause(condition(body, "Failed"))))
         }
-        WorkloadKind::Job => Progress::Rolling("runs".into()),
+        WorkloadKind::Job => Progress::Rolling("is running".into()),
         _ => rollout(&format!("{kind:?}"), body),
     }
 }
@@ -186,7 +186,10 @@ fn rollout(kind: &str, body: &Body) -> Progress {
         } else {
             "lower its `partition`"
         };
-        let text = format!("has no pod of the new version, because its update strategy keeps the old ones; {remedy}");
+        let text = format!(
+            "has no pod with the new version, because the workload's \
+             `updateStrategy` does not replace the old pods; {remedy}"
+        );
         return if all > 0 && updated == 0 { Progress::Untouched(text) } else { Progress::Done };
     };
     let refusal = Some(condition(body, "ReplicaFailure")).filter(|failure| failure["status"] == "True");

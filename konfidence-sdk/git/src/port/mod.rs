@@ -176,7 +176,7 @@ pub trait Git: Send + Sync + 'static {
     /// Returns what the host says about the branch's protection, and about the permissions of the credentials.
     #[doc(hidden)]
     async fn branch_rules(&self, remote: &Remote) -> Result<crate::project::internal::BranchRules, GitError> {
-        Err(GitError::Refused(format!("the rules of {} cannot be read", remote.url)))
+        Err(GitError::Refused(format!("the branch protection rules of {} cannot be read", remote.url)))
     }
 
     /// Returns the commits that `to` has and `from` lacks, newest first, and at most fifty.
@@ -227,7 +227,7 @@ pub trait Git: Send + Sync + 'static {
 
     /// Adds a comment to a pull request.
     async fn comment(&self, remote: &Remote, _number: u64, _text: &str) -> Result<(), GitError> {
-        Err(GitError::Refused(format!("the pull requests of {} take no comments", remote.url)))
+        Err(GitError::Refused(format!("comments cannot be added to the pull requests of {}", remote.url)))
     }
 
     /// Closes an open pull request.
@@ -236,7 +236,10 @@ pub trait Git: Send + Sync + 'static {
     /// Merges a pull request if its head is that of `request`, and the host's checks and reviews allow that. It is called again until
     /// then. It should leave no merge scheduled on the host, because that would outlast a push to the branch and a `detach`.
     async fn auto_merge(&self, remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
-        Err(GitError::Refused(format!("{} has no auto-merge; merge the pull request by hand", remote.url)))
+        Err(GitError::Refused(format!(
+            "automatic merging is not supported for {url}; merge the pull request by hand",
+            url = remote.url
+        )))
     }
 
     /// Does the same, and says if the pull request is behind its branch or is being checked. The rules call only this.
@@ -251,7 +254,10 @@ pub trait Git: Send + Sync + 'static {
 
     /// Asks the host to bring a pull request up to date with the remote's branch. It may get its new head a little later.
     async fn update_branch(&self, remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
-        Err(GitError::Refused(format!("{} cannot update a pull request; update its branch by hand", remote.url)))
+        Err(GitError::Refused(format!(
+            "updating a pull request is not supported for {url}; update the pull request's branch by hand",
+            url = remote.url
+        )))
     }
 
     /// Cancels a merge that the host has scheduled for a pull request, if there is one.

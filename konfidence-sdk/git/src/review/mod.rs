@@ -29,7 +29,8 @@ pub(crate) use text::{code, without_references};
 
 use crate::configuration::text::Configuration;
 
-const LATER_CONFIGURATION: &str = "configuration that a stage has got after this version";
+const LATER_CONFIGURATION: &str =
+    "configuration changes that were made in other stages after this version arrived there";
 
 /// A Stage in its Landscape.
 pub struct LandscapeStage {
@@ -125,22 +126,30 @@ pub fn review(
     let failures = runs.iter().filter(|run| run.has_failed).map(|run| &run.stage);
     let shown: String =
         warnings.iter().chain(failures).chain(keys.map(|list| &list.digest)).flat_map(|text| [" ", text]).collect();
-    warnings
-        .extend(runs.iter().filter(|run| run.has_failed).map(|run| format!("in {}, it {}", run.stage, run.outcome)));
+    warnings.extend(
+        runs.iter().filter(|run| run.has_failed).map(|run| format!("in {}, this version {}", run.stage, run.outcome)),
+    );
     warnings.extend(keys.and_then(|list| list.warning(&target.landscape)));
     if list.is_none_or(|list| list.gap.is_some()) {
         warnings.extend(runs.iter().filter_map(of_files));
     }
 
-    let mut not_examined = vec!["the impact on the cluster, because no manifest was rendered".to_owned()];
-    not_examined.extend(changes.is_none().then(|| "its versions, because no stage has a record of them".into()));
+    let mut not_examined = vec!["the impact on the cluster, because this review does not render manifests".to_owned()];
+    not_examined.extend(
+        changes.is_none().then(|| "the component versions in this vector, because no stage has recorded them".into()),
+    );
     not_examined.extend((!runs.is_empty() && list.is_none()).then(|| LATER_CONFIGURATION.into()));
     not_examined
         .extend(list.and_then(|list| list.gap.as_ref()).map(|gap| format!("some configuration, because {gap}")));
     let unread = runs.iter().filter(|run| !run.has_all_commits);
-    not_examined.extend(unread.map(|run| format!("some commits in {}, of which there is no record", run.stage)));
+    not_examined.extend(unread.map(|run| {
+        format!(
+            "some of the commits that led to this version in {stage}, because Konfidence has not recorded them",
+            stage = run.stage
+        )
+    }));
     let own_version = split_vector(vector).map_or(&**vector, |(_, version)| version);
-    let unnamed = if changes.is_some() { "no change of a version" } else { own_version };
+    let unnamed = if changes.is_some() { "no version changes" } else { own_version };
     let prefix = target
         .app()
         .filter(|app| known.first().is_none_or(|first| first.component != *app))
@@ -264,6 +273,10 @@ fn of_change(Change { component, from, to, .. }: &Change, ledger: &Ledger) -> im
 fn of_files(run: &Run) -> Option<String> {
     let files = first_of(&run.config, 5, ", ");
     (!run.config.is_empty()).then(|| {
-        format!("the configuration of {} has changed too, and this promotion does not carry that: {files}", run.stage)
+        format!(
+            "the configuration of {stage} changed along with this version, but the \
+             promotion does not copy changes in these files: {files}",
+            stage = run.stage
+        )
     })
 }

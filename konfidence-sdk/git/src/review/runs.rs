@@ -84,7 +84,7 @@ fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, n
         || (is_wanted && Recall::of(stage).is_some());
     if has_failed || has_withdrawn(stage, vector) {
         run.has_failed = true;
-        run.outcome = if has_failed { "has failed" } else { "was taken back" }.into();
+        run.outcome = if has_failed { "has failed" } else { "was rolled back" }.into();
         return;
     }
     let serving = Serving::of(stage).ok().filter(|serving| serving.vector == vector && is_in_git);
@@ -92,15 +92,15 @@ fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, n
         (Some(serving), _) => (true, Some(serving.since), format!("has run for {}", span(serving.since, now))),
         (_, Some((from, until))) => (true, Some(from), format!("ran for {} before it was replaced", span(from, until))),
         _ if reported(READY).is_some_and(|ready| ready.status == "Unknown") => {
-            (false, None, "cannot be seen now".into())
+            (false, None, "has an unknown status now".into())
         }
         _ if was_active && reported(READY).is_some() => (false, None, "is not ready now".into()),
-        _ if was_active => (true, None, "has run, for a time that was not recorded".into()),
+        _ if was_active => (true, None, "has run, but Konfidence did not record for how long".into()),
         _ => (false, None, "has not been confirmed to run".into()),
     };
     if run.has_run && is_unproven(stage, vector) {
         run.has_run = false;
-        run.outcome += ", and has not passed its watch";
+        run.outcome += ", but has not yet passed the checks that continue after a release";
     }
 }
 

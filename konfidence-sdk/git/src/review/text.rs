@@ -15,7 +15,7 @@ const MAX_BYTES: usize = 30_000;
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.checks {
-            [] => write!(f, "{}; no check is on record", self.outcome),
+            [] => write!(f, "{}; no passed checks are recorded", self.outcome),
             checks => write!(f, "{}; passed checks: {}", self.outcome, checks.join(", ")),
         }
     }
@@ -32,8 +32,8 @@ impl Review {
             let link = change.link.as_ref().map(|link| format!(" ([source]({link}))")).unwrap_or_default();
             lines.push(format!("* {}: {from} → {to}{link}", code(&change.component)));
         }
-        lines.push("\n### Where it had run when this was opened\n".into());
-        lines.extend(self.runs.is_empty().then(|| "No other stage has a record of it.".into()));
+        lines.push("\n### Where this version had run when the pull request was opened\n".into());
+        lines.extend(self.runs.is_empty().then(|| "No other stage has a record of this version.".into()));
         for run in &self.runs {
             let since =
                 run.since.map(|since| since.strftime(", from %Y-%m-%d %H:%M UTC").to_string()).unwrap_or_default();

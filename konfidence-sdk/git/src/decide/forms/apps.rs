@@ -75,10 +75,14 @@ impl Form for App {
         let vector = &goal.stage_vector.vector;
         let undoes = self.in_git.is_behind_adoption(vector) || is_withdrawn(&*view.stage, vector);
         (goal.cause == Cause::Failure && undoes).then(|| {
-            let remedy = format!("commit a correction, or go on with `konfidence resume {}`", view.argument());
+            let remedy =
+                format!("commit a fix, or let Konfidence revert anyway with `konfidence resume {}`", view.argument());
             (
                 ReturnFailed,
-                format!("a revert to {vector} would undo a commit of another writer or a rollback; {remedy}"),
+                format!(
+                    "Konfidence does not revert to {vector} automatically, because that \
+                     would undo someone else's commit or a rollback; {remedy}"
+                ),
             )
         })
     }
@@ -118,7 +122,10 @@ impl Form for App {
             return Some((ChangedInGit, foreign(&fault.to_string())));
         }
         let adoption = view.record.edit.as_ref()?.adoption.as_ref()?;
-        let message = format!("git has {}, which is adopted unless the flow is suspended", adoption.vector);
+        let message = format!(
+            "someone else has committed {vector}; Konfidence adopts that version unless the flow is suspended",
+            vector = adoption.vector
+        );
         if view.is_active(id) {
             Some((Replaced, message))
         } else {
@@ -130,7 +137,7 @@ impl Form for App {
     fn remark(&self, view: &View, release: &Release) -> Option<String> {
         let source = view.earlier_stages().next()?;
         is_withdrawn(source.stage.as_deref()?, &release.vector)
-            .then(|| format!("warning: {} has gone back from {}", source.name, release.vector))
+            .then(|| format!("warning: the source stage {} has reverted {}", source.name, release.vector))
     }
 
     fn hotfixes(&self, _: &View, _: &Record, ledger: &mut Ledger) -> BTreeSet<String> {

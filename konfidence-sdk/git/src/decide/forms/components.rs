@@ -45,9 +45,11 @@ impl Form for Components {
             let is_revert = goal.cause == Cause::Failure;
             let undoes = is_revert || hotfix.replaces.iter().any(|version| is_same_version(version, &next));
             let is_accepted = !is_revert && names(view.comment(), &name_of_hotfix(&name, &hotfix.version));
-            let remedy =
-                format!("release a version that has the fix, or go on with `konfidence resume stage/{}`", view.name());
-            let message = format!("{name} {next} would undo the hotfix {}; {remedy}", hotfix.version);
+            let remedy = format!(
+                "release a version that includes the fix, or overwrite the hotfix with `konfidence resume stage/{}`",
+                view.name()
+            );
+            let message = format!("committing {name} {next} would undo the hotfix {}; {remedy}", hotfix.version);
             (is_in_git && undoes && !is_accepted)
                 .then_some((if is_revert { ReturnFailed } else { ChangedInGit }, message))
         })
@@ -73,10 +75,16 @@ impl Form for Components {
         let keep = fields::versions(&view.target.fields, &edit.values).map_or_else(String::from, |versions| {
             let vector = vector_of(&versions);
             let typed = if vector.len() > MAX_TYPED { alias(&vector) } else { vector };
-            format!("keep that with `konfidence promote {flow} {typed}`")
+            format!("keep their change with `konfidence promote {flow} {typed}`")
         });
         let overwrite = format!("overwrite it with `konfidence resume stage/{stage}`");
-        Some((ChangedInGit, format!("another writer has changed a version in git; {keep}, or {overwrite}")))
+        Some((
+            ChangedInGit,
+            format!(
+                "someone other than Konfidence has changed one of this \
+                 stage's versions in git; {keep}, or {overwrite}"
+            ),
+        ))
     }
 
     fn remark(&self, _: &View, release: &Release) -> Option<String> {
