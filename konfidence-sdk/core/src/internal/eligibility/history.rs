@@ -57,7 +57,7 @@ pub(super) fn of_changes(candidate: &Candidate, histories: &Histories, changes: 
     }
     if let Some(fault) = histories.fault.as_ref().filter(|_| !candidate.consent.covers("history")) {
         all.push(
-            Objection::new(Held, format!("the history of its versions cannot be read: {fault}")).with_key("history"),
+            Objection::new(Held, format!("the version history cannot be read from git: {fault}")).with_key("history"),
         );
     }
     for Change { component, .. } in changes {

@@ -67,7 +67,7 @@ impl Objection {
 pub fn objections(candidate: &Candidate, histories: &Histories) -> Vec<Objection> {
     let mut all = Vec::new();
     if candidate.is_gated {
-        all.push(Objection::new(Effect::WaitsForGates, "a gate has closed"));
+        all.push(Objection::new(Effect::WaitsForGates, format!("a gate of {} is closed", candidate.stage)));
     }
     if candidate.consent.origin == Origin::Return {
         return all;
@@ -90,15 +90,17 @@ fn of_settings(candidate: &Candidate) -> Option<Objection> {
     let Candidate { stage, settings, consent, .. } = candidate;
     let sources = consent.source.as_ref().zip(settings.source.as_ref());
     if let Some((then, now)) = sources.filter(|(then, now)| then != now && consent.origin == Origin::Flow) {
-        return Some(Objection::new(Effect::Outdated, format!("it came from {then}, and {stage} now follows {now}")));
+        let text = format!("the version came from {then}, but the source of {stage} is now {now}");
+        return Some(Objection::new(Effect::Outdated, text));
     }
     if settings.requires_approval && consent.lacks_approval {
         return Some(Objection::new(Effect::NeedsApproval, format!("{stage} now requires an approval")));
     }
     // A promotion that has ended takes no votes, so the version has to be offered again.
-    candidate
-        .lacks_votes
-        .then(|| Objection::new(Effect::Held, format!("{stage} now requires further votes")).with_key("votes"))
+    candidate.lacks_votes.then(|| {
+        Objection::new(Effect::Held, format!("{stage} now requires more approvals than this version has received"))
+            .with_key("votes")
+    })
 }
 
 /// Holds a version that came with configuration which the stage lacks, until a person has approved it with that list (V73).
@@ -124,12 +126,12 @@ fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
     if let Some((cause, since)) = failing
         && !(consent.names_version && consent.covers_state(FAILING, *since))
     {
-        hold(FAILING, format!("it fails in {source}: {cause}"));
+        hold(FAILING, format!("the version is failing in {source}: {cause}"));
     }
     if let Some((cause, since)) = unreachable
         && !consent.covers_state("unreachable", *since)
     {
-        hold("unreachable", format!("it cannot be seen in {source}: {cause}"));
+        hold("unreachable", format!("the version's health in {source} is unknown: {cause}"));
     }
     let never_run = changes.iter().find(|change| without_pods.contains(&change.component));
     if let Some(Change { component, to: Some(version), .. }) = never_run

@@ -71,11 +71,11 @@ impl Case {
 
 /// What has happened, its effect and its text, and whether a plain approval that is shown this lets the version pass.
 const CAUSES: [(Change, Effect, &str, bool); 17] = [
-    (|it| it.candidate.is_gated = true, WaitsForGates, "a gate has closed", false),
+    (|it| it.candidate.is_gated = true, WaitsForGates, "a gate of prod is closed", false),
     (|it| it.candidate.lost_cluster = Some("eu is down".into()), WaitsForCluster, "eu is down", false),
-    (|it| it.fail_since(5), Held, "it fails in staging: CrashLoopBackOff", false),
-    (|it| it.candidate.source.unreachable = Some(("timeout".into(), at(5))), Held, "cannot be seen in staging", true),
-    (|it| it.histories.fault = Some("timeout".into()), Held, "history of its versions cannot be read", true),
+    (|it| it.fail_since(5), Held, "is failing in staging: CrashLoopBackOff", false),
+    (|it| it.candidate.source.unreachable = Some(("timeout".into(), at(5))), Held, "in staging is unknown", true),
+    (|it| it.histories.fault = Some("timeout".into()), Held, "version history cannot be read from git", true),
     (
         |it| {
             (it.candidate.settings.requires_running_pod, it.candidate.source.without_pods) =
@@ -94,7 +94,7 @@ const CAUSES: [(Change, Effect, &str, bool); 17] = [
     (|it| it.log("staging", "02"), NeedsApproval, "staging did not have web 1 before 2", true),
     (|it| it.histories.own = history("121"), NeedsApproval, "has had web 2 before, and has left it", true),
     (|it| it.candidate.app.get_or_insert_default().at_set_up = vec![web('2')], NeedsApproval, "at the set-up", true),
-    (|it| it.candidate.consent.source = Some("qa".into()), Outdated, "came from qa, and prod now follows", false),
+    (|it| it.candidate.consent.source = Some("qa".into()), Outdated, "qa, but the source of prod is now", false),
     (|it| it.log("staging", "121"), Withdrawn, "staging has gone back from web 2", false),
 ];
 

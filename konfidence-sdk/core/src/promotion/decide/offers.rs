@@ -104,7 +104,7 @@ impl Deciding<'_> {
         for index in 0..self.members.len() {
             let Some(member) = self.members.get(index).filter(|member| member.is_pending()) else { continue };
             if let Some(cause) = self.why_outdated(member) {
-                let message = format!("vector {} is no longer offered, because {cause}", member.vector());
+                let message = format!("the promotion of vector {} is superseded, because {cause}", member.vector());
                 self.lock_is_refused |= !self.write_superseded(index, message, None);
             }
         }
@@ -124,20 +124,21 @@ impl Deciding<'_> {
         let config = self.config()?;
         let target = || self.snapshot.target_stage(&member.stored.spec.target).ok();
         if let Some(adoption) = member.stored.value(&ADOPTED).filter(|_| self.snapshot.is_of_app()) {
-            return (InGit::of(&**target()?).request != Some(adoption)).then(|| "git has changed again".into());
+            return (InGit::of(&**target()?).request != Some(adoption))
+                .then(|| "the stage's versions in git have changed again".into());
         }
         let Some(shown) = member.stored.value(&OFFER) else { return self.reasons_found_later(member) };
         if shown.renews.is_some() {
             let is_held =
                 Hold::of(target()?).is_some_and(|hold| hold.new_source.is_none() && hold.offer.asks_the_same(&shown));
-            return (!is_held).then(|| "the reasons for which it was held have changed".into());
+            return (!is_held).then(|| "the reasons for holding the vector have changed".into());
         }
         if member.stored.spec.source != config.spec.source {
-            return Some(format!("the stage now follows {}", config.spec.source));
+            return Some(format!("the stage's source is now {}", config.spec.source));
         }
         let source = self.snapshot.source_stage(&config.spec.source).ok()??;
         if is_withdrawn(source, member.vector()) {
-            return Some(format!("{} has gone back from it", config.spec.source));
+            return Some(format!("{} has reverted this vector", config.spec.source));
         }
         if requires_approval(config) && !needs_approval(&member.stored) && shown.replaces != member.vector() {
             return Some("the stage now requires an approval".into());
@@ -154,7 +155,8 @@ impl Deciding<'_> {
             && !requires_approval(config);
         let has_reasons = !present.approval_reasons.is_empty();
         if present.replaces != shown.replaces && self.snapshot.is_of_app() {
-            return (waits_in_vain || has_reasons).then(|| format!("it would now replace {}", present.replaces));
+            return (waits_in_vain || has_reasons)
+                .then(|| format!("the stage's vector in git has changed to {}", present.replaces));
         }
         let (present_keys, shown_keys) = (present.shown.unwrap_or_default(), shown.shown.as_ref());
         if is_offered_again && present_keys.iter().any(|key| shown_keys.is_none_or(|shown| !shown.contains(key))) {
@@ -162,6 +164,6 @@ impl Deciding<'_> {
         }
         // An upgrade of the controllers releases nothing that an earlier release has held.
         (waits_in_vain && !has_reasons && !shown.approval_reasons.is_empty() && shown_keys.is_some())
-            .then(|| "it no longer needs an approval".into())
+            .then(|| "the vector no longer needs an approval".into())
     }
 }

@@ -21,7 +21,9 @@ impl Snapshot {
     pub(in crate::promotion) fn recall_by(&self, name: &str) -> Option<String> {
         let promotion = self.promotions.iter().find(|it| it.name_any() == name && it.has(&AUTOMATIC))?;
         let reason = foreign(&promotion.value(&ROLLBACK)?);
-        Some(format!("is rolled back by {name}, because {reason}; the flow goes on with a new vector"))
+        Some(format!(
+            "is rolled back by promotion {name}, because {reason}; promotions resume when the source has a new vector"
+        ))
     }
 }
 

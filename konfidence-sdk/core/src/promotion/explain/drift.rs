@@ -79,8 +79,12 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         Creation::Unresolved(missing) => {
             drift(Waiting, "Unresolved", format!("{missing}; promotion continues when that changes"))
         }
-        Creation::Adopting => drift(Waiting, "Adopting", "the target first adopts the versions that git has"),
-        Creation::NotCommitted => drift(Waiting, "NotCommitted", "git does not have the source's vector"),
+        Creation::Adopting => {
+            drift(Waiting, "Adopting", "waiting until Konfidence has read the stage's current versions from git")
+        }
+        Creation::NotCommitted => {
+            drift(Waiting, "NotCommitted", "waiting until the source stage's vector is committed to git")
+        }
         Creation::SourceEmpty => drift(Waiting, "SourceEmpty", "the source has no vector yet"),
         Creation::NoDrift => drift(Done, "NoDrift", "none; the target has the source's vector"),
         Creation::Pinned { promotion } => drift(Waiting, "Pinned", format!("{promotion} carries the source's vector"))
@@ -88,7 +92,7 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         Creation::Recalling { promotion } => drift(
             Waiting,
             "Recalling",
-            format!("{promotion} first takes the target back from a vector that has failed"),
+            format!("waiting for promotion {promotion} to roll back the target stage's failed vector"),
         )
         .detail("promotion", &**promotion),
         Creation::Rejected { promotion } => {

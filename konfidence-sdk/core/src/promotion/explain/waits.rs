@@ -56,7 +56,8 @@ impl Explainer<'_> {
         waits.extend(self.source_wait(index));
         let stage = self.facts.snapshot.target_stage(&member.stored.spec.target);
         if let Some(link) = stage.as_ref().ok().and_then(|stage| amended_request(member, stage)) {
-            let text = format!("waits until {link}, to which a person has added changes, is merged or closed");
+            let text =
+                format!("waits until pull request {link} is merged or closed, because someone added changes to it");
             waits.push(wait(Blocked, "PullRequest", text));
         }
         if stage.is_ok_and(|stage| !self.decided.is_cleared_to_start(member, stage)) {
@@ -88,7 +89,8 @@ impl Explainer<'_> {
         let (namespace, promotion, spec) = (self.facts.key.namespace().into(), member.name(), &member.stored.spec);
         let source = self.facts.snapshot.source_stage(&spec.source).ok().flatten();
         if source.is_some_and(|source| has_application(source) && has_withdrawn(source, &spec.vector)) {
-            let text = format!("was rolled back in {}, and still waits for approval", spec.source.name);
+            let text =
+                format!("was rolled back in the source stage {}, but still waits for approval here", spec.source.name);
             return wait(Blocked, "Approval", text).remedied([Remedy::Reject { namespace, promotion }]);
         }
         let text = match member.stored.value(&OFFER).filter(|offer| !offer.approval_reasons.is_empty()) {

@@ -30,15 +30,20 @@ struct Rollback {
 }
 
 impl Reconciler<Promotions> {
-    /// Promotes the newest vector that a Stage of `project` has had before, and that was not itself rolled back. That holds
-    /// the flow as [`promote`](Self::promote) does. If such a rollback waits already, it is returned.
+    /// Rolls the Stage `target` back to its last good vector, and returns the promotion that does so.
     ///
-    /// With `from`, the Stage must still ask for that vector, so that a repeated request does not go back twice.
+    /// The last good vector is the newest earlier vector of the Stage that was not itself rolled back. As with
+    /// [`promote`](Self::promote), the flow is put on hold, so that the source's vector is not promoted again. If a
+    /// rollback to the same vector is already pending, that promotion is returned instead of a new one.
+    ///
+    /// If `from` is given, the Stage's `spec.vector` must still be that vector. This keeps a repeated request from
+    /// rolling back twice.
     ///
     /// # Errors
     ///
-    /// [`Refusal::CannotRollBack`], also if an abort has taken a pushed application back to that vector already, and those
-    /// of [`promote_if`](Self::promote_if).
+    /// Returns [`Refusal::CannotRollBack`] if the rollback is not possible, or if an aborted rollout has already
+    /// returned a pushed application to the last good vector. Also returns the errors of
+    /// [`promote_if`](Self::promote_if).
     pub async fn roll_back(
         &self,
         project: &str,
@@ -51,11 +56,13 @@ impl Reconciler<Promotions> {
         self.roll_back_to(project, target, &request, by, reason).await
     }
 
-    /// Rolls back as [`roll_back`](Self::roll_back) does, to the vector that `request` asks for.
+    /// Rolls a Stage back like [`roll_back`](Self::roll_back), but lets `request` choose the earlier vector to return
+    /// to.
     ///
     /// # Errors
     ///
-    /// Those of `roll_back`. For a version that stands for no vector or for several, the refusal lists the choices.
+    /// Returns the same errors as `roll_back`. If the requested version matches none or several of the Stage's earlier
+    /// vectors, the error lists the vectors to choose from.
     pub async fn roll_back_to(
         &self,
         project: &str,
@@ -66,7 +73,7 @@ impl Reconciler<Promotions> {
     ) -> Result<Arc<VectorPromotion>, Refusal> {
         let by = user_name(by, target)?;
         if reason.trim().is_empty() || reason.chars().count() > 1024 {
-            return Err(cannot(target, "give a reason of 1 to 1,024 characters"));
+            return Err(cannot(target, "give a reason for the rollback, 1 to 1,024 characters long"));
         }
         let rollback = self.find_rollback(project, target, request).await?;
         if let Some(waiting) = rollback.live.iter().find(|it| it.has(&ROLLBACK) && it.spec.vector == rollback.to) {
@@ -88,11 +95,13 @@ impl Reconciler<Promotions> {
         self.create_promotion(&Key::of(&*rollback.config), &request).await
     }
 
-    /// Returns the vector that [`roll_back_to`](Self::roll_back_to) would promote now. Writes nothing.
+    /// Returns the vector that [`roll_back_to`](Self::roll_back_to) would roll the Stage back to, without changing
+    /// anything.
     ///
     /// # Errors
     ///
-    /// [`Refusal::CannotRollBack`] if there is none, and [`Refusal::Changed`].
+    /// Returns [`Refusal::CannotRollBack`] if there is no vector to roll back to, and [`Refusal::Changed`] if the
+    /// Stage's `spec.vector` no longer matches `request.from`.
     pub async fn rollback_target(
         &self,
         project: &str,
@@ -112,7 +121,7 @@ impl Reconciler<Promotions> {
         let configs = Query::<VectorPromotionConfig>::within(project).by(CONFIGS_BY_TARGET, &place);
         let configs = self.store().list_live(&configs).await?.items;
         let Some(first) = configs.first() else {
-            return Err(cannot(target, "no config promotes to it; check its name, or create one"));
+            return Err(cannot(target, "no config promotes to this stage; check the stage's name, or create a config"));
         };
         let (snapshot, _) = self.load_live(&Key::of(&**first), &|_| true).await?;
         let stage = snapshot.target_stage(target).map_err(|missing| cannot(target, missing.to_string()))?;
@@ -148,7 +157,8 @@ impl Rollback {
             queued.map(|it| format!("`konfidence reject {} -m rollback -n {project}`", it.name_any())).collect();
         commands.push(format!(r#"`kubectl patch vectorpromotionconfig {name} -n {project} --type=merge -p '{{"spec":{{"requireApproval":true}}}}'`"#));
         format!(
-            "its config {name} is suspended. To resume it without releasing anything else, run {} and `konfidence resume {name} -n {project}`; then roll back again",
+            "the stage's config {name} is suspended. To resume the config without releasing anything else, run {} and \
+             `konfidence resume {name} -n {project}`; then repeat the rollback",
             commands.join(", ")
         )
     }

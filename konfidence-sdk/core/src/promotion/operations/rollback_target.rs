@@ -20,7 +20,8 @@ use crate::promotion::Phase;
 /// Maximum number of vectors among which a user chooses.
 const MAX_CHOICES: usize = 10;
 
-/// Which rollback a user asks for. The default goes to the last good vector.
+/// The options of a rollback. By default, the Stage returns to its newest earlier vector that was not itself rolled
+/// back.
 ///
 /// ```
 /// use konfidence_sdk::promotion::RollbackRequest;
@@ -31,9 +32,11 @@ const MAX_CHOICES: usize = 10;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RollbackRequest {
-    /// The vector or the version that the Stage must still ask for, so that a repeated request does not go back twice.
+    /// The vector or version to roll back from. The rollback is refused if the Stage's `spec.vector` no longer matches
+    /// it, so a repeated request does not roll back twice.
     pub from: Option<String>,
-    /// One of the last ten vectors that have served there, or its version.
+    /// The vector or version to roll back to. It must be one of the last ten vectors that were active in the Stage.
+    /// `None` selects the newest of the earlier vectors that was not itself rolled back.
     pub to: Option<String>,
 }
 
@@ -58,15 +61,17 @@ impl<'a> Past<'a> {
             [vector] => Ok(vector),
             [] if is_called(current, &to) => Err(self.asked_for_already()),
             [] if choices.is_empty() => Err(format!(
-                "it remembers no earlier vector that has served there; name {to} with `konfidence promote`"
+                "the stage's history has no earlier vector; to deploy {to} anyway, use `konfidence promote`"
             )),
             [] => Err(format!(
-                "{to} is not among the last vectors that have served there; name one of {}, or use `konfidence promote`",
+                "{to} is not among the vectors that were recently active in this stage; choose one of {}, or use \
+                 `konfidence promote`",
                 list(&choices.iter().map(|vector| shortest_name(vector, &choices)).collect::<Vec<_>>(), ", ")
             )),
-            _ => {
-                Err(format!("several vectors of version {to} have served there; name one of {}", list(&matching, ", ")))
-            }
+            _ => Err(format!(
+                "several earlier vectors of this stage have version {to}; choose one of {}",
+                list(&matching, ", ")
+            )),
         }
     }
 
@@ -82,14 +87,14 @@ impl<'a> Past<'a> {
         let wanted = &*self.stage.spec.vector;
         if left.is_some() && self.activated.iter().map(String::as_str).find(is_good) == Some(wanted) {
             return Err(format!(
-                "its last good vector is {wanted}, which already waits for its commit or its merge; `konfidence status -n {}` \
-                 shows what holds it, and `--to` names an older one",
+                "the stage's last good vector, {wanted}, is already waiting to be committed or merged; run \
+                 `konfidence status -n {}` to see why, or choose an older vector with `--version`",
                 self.project
             ));
         }
         let Some(vector) = good.next() else {
             return Err(
-                "it remembers no earlier vector that was not rolled back; name one with `konfidence promote`".into()
+                "the stage's history has no good vector to return to; deploy one with `konfidence promote`".into()
             );
         };
         if self.has_returned_to(vector) {
@@ -134,12 +139,12 @@ impl<'a> Past<'a> {
     fn returned_already(&self, serving: &str, before: Option<&str>) -> String {
         let choices = self.choices();
         let further = match before {
-            Some(before) => format!("to go further back, add `--to {}`", shortest_name(before, &choices)),
-            None => "it remembers no good vector before that".into(),
+            Some(before) => format!("to roll back further, add `--version {}`", shortest_name(before, &choices)),
+            None => "the stage's history has no older good vector".into(),
         };
         format!(
-            "the rollout of {} was aborted, so {serving} serves already; {further}. With `--to {}` it asks for the \
-             serving vector again, and holds its flow",
+            "the rollout of {} was aborted, so {serving} is already running; {further}. To set the stage back to the \
+             running vector and put its flow on hold, add `--version {}`",
             self.stage.spec.vector,
             shortest_name(serving, &choices)
         )
@@ -148,10 +153,13 @@ impl<'a> Past<'a> {
     fn asked_for_already(&self) -> String {
         let current = &self.stage.spec.vector;
         if Abort::of(self.stage, current).is_none() {
-            return format!("it asks for {current} already; `konfidence status -n {}` shows its state", self.project);
+            return format!(
+                "the stage is already set to {current}; run `konfidence status -n {}` to see its state",
+                self.project
+            );
         }
         format!(
-            "it asks for {current} already, whose rollout was aborted; to try that again, run \
+            "the stage is already set to {current}, but that rollout was aborted; to retry the rollout, run \
              `konfidence retry stage/{}/{} -n {}`",
             self.target.landscape, self.target.name, self.project
         )
