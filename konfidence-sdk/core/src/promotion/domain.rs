@@ -18,7 +18,9 @@ use crate::event::{Event, NoEvents, Severity};
 use crate::kernel::{Budget, CheckResult, Decision, Domain, Facts, KindVisitor, NoEffect, Reader, Reconciler, Report};
 use crate::store::{Key, ObjectRef, StoreError};
 
-/// The domain of vector promotion. Its unit of serialization is a config with all its promotions.
+/// The domain that promotes vectors from a source to a target Stage.
+///
+/// One config and all of its promotions are reconciled together, one decision at a time.
 ///
 /// ```
 /// use konfidence_sdk::kernel::Domain;
@@ -31,16 +33,16 @@ use crate::store::{Key, ObjectRef, StoreError};
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Promotions {
-    /// The vectors that watches observed on sources (P8).
+    /// The vectors that watches have seen on each source, kept so that a quickly replaced vector can still be approved.
     pub inbox: Inbox,
 }
 
 impl Promotions {
-    /// Returns the reconciler of this domain over `store`, with the system clock and without events;
-    /// [`with_clock`](Reconciler::with_clock) and [`with_events`](Reconciler::with_events) replace them.
+    /// Creates a promotion reconciler that reads and writes `store`. It uses the system clock and emits no events,
+    /// unless you call [`with_clock`](Reconciler::with_clock) or [`with_events`](Reconciler::with_events).
     ///
-    /// Keep it for the life of the process: it holds the inbox (P8) and the delays of refused writes (P58). The
-    /// [module documentation](super#example) has an example.
+    /// Keep the reconciler for the life of the process, because it remembers the vectors that watches have seen and the
+    /// back-off of writes that the API server refused. The [module documentation](super#example) has an example.
     pub fn over(store: impl PromotionStore + 'static) -> Reconciler<Self> {
         Reconciler::new(Self::default(), Arc::new(store), Arc::new(SystemClock), Arc::new(NoEvents))
     }
@@ -48,11 +50,14 @@ impl Promotions {
 
 impl Domain for Promotions {
     const NAME: &'static str = "promotion";
-    /// A decision uses one prefix of each kind's history (R1): after a conflict it waits for the watch.
+    /// After a write conflict, the controller waits for the watch to update its cache instead of reading the object
+    /// from the API server. A decision thus never mixes older and newer states of the same kind.
     const READS_CONTESTED_LIVE: bool = false;
-    /// Writes carry the time of their decision. A start dated before slow reads would time out too early (P55).
+    /// The clock is read after the objects. Otherwise slow reads would backdate the start of a promotion, and the
+    /// promotion would time out too early.
     const TIME_BEFORE_READS: bool = false;
-    /// Refused writes and failed Stage writes change the next decision, so they need no limit of their own (P55).
+    /// The default limits of one reconcile, without the limits on failed and ineffective attempts. Those are not
+    /// needed, because the next decision takes a refused write or a failed Stage write into account.
     const BUDGET: Budget = Budget { fruitless: usize::MAX, unchanged: usize::MAX, ..Budget::DEFAULT };
     type Store = dyn PromotionStore;
     type Key = Key<VectorPromotionConfig>;
@@ -84,12 +89,14 @@ impl Domain for Promotions {
         affected::kinds(kinds);
     }
 
-    /// Discards the vectors that the previous leader was responsible for (P8).
+    /// Discards the source vectors that were queued before this process became the leader. The previous leader was
+    /// responsible for promoting them.
     fn elected(&self) {
         self.inbox.take_over();
     }
 
-    /// Warns if the inbox overflowed and candidates were lost (P8).
+    /// Returns a warning event if a source changed so quickly that some of its vectors were dropped from the [`Inbox`]
+    /// before they got a promotion.
     fn events(snapshot: &Snapshot) -> Vec<Event> {
         let config = snapshot.config.present().filter(|config| requires_approval(config));
         let lost = config.filter(|_| snapshot.candidates_were_lost).map(|config| Event {

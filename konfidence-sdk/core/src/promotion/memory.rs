@@ -65,7 +65,7 @@ fn describe_action(action: Action, subject: &str, message: &str) -> String {
     }
 }
 
-/// The state that a process keeps for a config between passes.
+/// What a controller remembers about one config between reconciles: which writes have failed, and when to retry them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
     /// The refused writes, and when each may be retried.

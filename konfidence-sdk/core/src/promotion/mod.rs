@@ -1,4 +1,4 @@
-//! Vector promotion: moving each new vector of a source to a target Stage, one at a time and in order.
+//! The promotion domain, which moves each new vector of a source to a target Stage, one at a time and in order.
 //!
 //! ```text
 //!                 drift                 gate opens              its turn             Stage written
@@ -10,32 +10,37 @@
 //!                            +------> Superseded <--+     rejected: Waiting, Ready, Blocked --> Failed
 //! ```
 //!
-//! All promotions of one config are decided together ([`Promotions`]); different configs run concurrently. Safety needs
-//! no lock and no lease, only conditional writes:
+//! [`Promotions`] decides on all promotions of one config together, and different configs are reconciled concurrently.
+//! Safety does not depend on a lock or a lease. It depends only on conditional writes, which fail with a conflict if
+//! the object's `resourceVersion` has changed since it was read:
 //!
-//! * Before a controller starts a promotion it supersedes every lower live one, on the version that it read. The lower
-//!   promotion is thus the lock for "at most one in progress" (S1).
-//! * An execution writes the promotion between reading the Stage and writing it. A retirement fences the Stage between
-//!   reading the promotion and failing it. If the two race, the second gets a conflict (S2, S5).
-//! * A promotion's name contains its sequence, so the name is the lock for creation (P13).
+//! * Before a controller starts a promotion, it supersedes every unfinished promotion with a lower sequence number. If
+//!   another controller has started one of those in the meantime, that write conflicts. So at most one promotion of a
+//!   config is in progress.
+//! * A controller that executes a promotion reads the Stage, writes the promotion, and then writes the Stage. A
+//!   controller that gives up on a promotion, for example after a timeout, reads the promotion, writes an annotation on
+//!   the Stage, and then marks the promotion as failed. If the two race, the slower controller gets a conflict. So a
+//!   failed promotion never changes the Stage.
+//! * A promotion's name contains its sequence number, so two controllers cannot both create the next promotion.
 //!
 //! # Layout
 //!
 //! | module | content |
 //! |---|---|
-//! | `domain`, `affected` | the connection to the kernel, and the table of kinds |
+//! | `domain`, `affected` | the implementation of `Domain`, and the kinds that the controller watches |
 //! | `objects` | the meaning of stored conditions and annotations |
-//! | `snapshot` | the reads of a decision, cached and live |
-//! | `decide` | the rules |
-//! | `steps`, `memory` | the writes, and the memory of refused ones |
+//! | `snapshot` | the objects that a decision reads, from the cache or from the API server |
+//! | `decide` | the rules that choose the next writes |
+//! | `steps`, `memory` | the planned writes, and the back-off for writes that the API server refused |
 //! | `operations` | publish, approve, reject, retry, promote, release, suspend and resume; the overview of a project |
-//! | `explain` | the decision as a tree of facts |
+//! | `explain` | the explanation of what a config waits for, and what happens next |
 //!
 //! # Example
 //!
-//! [`Promotions::over`] returns the [`Reconciler`](crate::kernel::Reconciler) that owns store, inbox, clock and event
-//! sink. Its methods reconcile, explain, and perform the operations of users. An operation reads live and performs one
-//! conditional write, or returns a [`Refusal`].
+//! [`Promotions::over`] returns a [`Reconciler`](crate::kernel::Reconciler), which owns the store, the [`Inbox`], the
+//! clock and the event sink. Its methods reconcile a config, explain its state, and perform user operations such as
+//! `approve`. Each operation reads from the API server, bypassing the cache, and then either makes one conditional
+//! write or returns a [`Refusal`].
 //!
 //! ```
 //! use konfidence_sdk::promotion::{Promotions, Refusal};
@@ -78,19 +83,21 @@
 //!
 //! # Transitions
 //!
-//! | from | to | step | rule |
+//! The column "step" names a variant of [`Action`] or, in lower case, a user operation.
+//!
+//! | from | to | step | when |
 //! |---|---|---|---|
-//! | – | Waiting, Ready | `Create` | P7 |
-//! | Waiting | Waiting | `AwaitApproval` | P17 |
-//! | Waiting | Ready, once all gates are open | `approve`, `OpenSourceGate` | P15, R70 |
-//! | Waiting, Ready, Blocked, Unknown | Superseded | `Supersede` | P26, R5 |
-//! | Ready | Blocked | `Block` | P32 |
-//! | Ready, Blocked | InProgress | `Start` | P34 |
-//! | InProgress | InProgress | `StoreStage`, `Attempt`, `WriteStage`, `Fence`, `NoteRefusal`, `NoteReference` | P35, P37, P53 |
-//! | InProgress | Succeeded | `Finish` | P34 |
-//! | InProgress | TimedOut, Refused | `Fail` | P36, P37 |
-//! | Waiting, Ready, Blocked | Rejected | `reject` | P18 |
-//! | terminal | gone | `Delete` | P43, P44 |
+//! | – | Waiting, Ready | `Create` | The source has a vector that the target does not have. |
+//! | Waiting | Waiting | `AwaitApproval` | The promotion needs approval. |
+//! | Waiting | Ready | `approve`, `OpenSourceGate` | The last of the promotion's gates opens. |
+//! | Waiting, Ready, Blocked, Unknown | Superseded | `Supersede` | A newer promotion starts, or has already run. |
+//! | Ready | Blocked | `Block` | The target Stage cannot be found or read. |
+//! | Ready, Blocked | InProgress | `Start` | The promotion is the newest that can start, and no other is in progress. |
+//! | InProgress | InProgress | `StoreStage`, `Attempt`, `WriteStage`, `Fence`, `NoteRefusal`, `NoteReference` | The controller writes the Stage, retries, or reports why it cannot. |
+//! | InProgress | Succeeded | `Finish` | The vector has been written to the Stage. |
+//! | InProgress | TimedOut, Refused | `Fail` | Five minutes have passed, or the API server refuses the Stage write. |
+//! | Waiting, Ready, Blocked | Rejected | `reject` | A user rejects the promotion. |
+//! | any final state | deleted | `Delete` | `keepLastPromotions` or `ttlAfterFinished` is exceeded. |
 
 #[cfg(feature = "ablation")]
 mod ablation;
@@ -141,6 +148,6 @@ use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig,
 use crate::kernel::domain_store;
 
 domain_store! {
-    /// The kinds that this domain reads and writes.
+    /// A store for all Kubernetes kinds that the promotion domain reads and writes.
     pub trait PromotionStore: VectorPromotion, VectorPromotionConfig, Stage, Landscape, Namespace, VectorTemplate
 }

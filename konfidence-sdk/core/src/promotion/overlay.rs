@@ -4,7 +4,8 @@ use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 crate::overlay! {
-    /// A memory store with some kinds mocked, for injecting one specific error into an otherwise real flow.
+    /// An in-memory store in which you can replace single kinds with mocks. Tests use it to inject one specific error
+    /// while everything else works normally.
     ///
     /// ```
     /// use konfidence_sdk::kernel::Failure;

@@ -18,62 +18,76 @@ pub(super) type Step = kernel::Step<Promotions>;
 /// One conditional write of this domain.
 pub(super) type Write = kernel::Write<dyn PromotionStore>;
 
-/// The meaning of a step: an action and its subject.
+/// A description of one planned write: what the write does, and which promotion or config it is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Act {
     /// The action that the step performs.
     pub kind: Action,
-    /// The promotion concerned, even if the step writes a Stage; the config for [`Action::ReportReady`],
-    /// [`Action::ReserveSequence`] and [`Action::WriteConfigStatus`].
+    /// The promotion that the step is for, even if the step writes a Stage. For [`Action::ReportReady`],
+    /// [`Action::ReserveSequence`], [`Action::WriteConfigStatus`] and [`Action::Rerun`], this is the config.
     pub subject: ObjectRef,
 }
 
-/// The kinds of step.
+/// The kinds of write that the promotion controller can plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Action {
-    /// Writes the config's `Ready` and `observedGeneration`, and initially its number base (R12).
+    /// Writes the config's `Ready` condition and `observedGeneration`. The first such write also initializes
+    /// `status.sequence`, from which new promotions are numbered.
     ReportReady,
-    /// Skips a sequence whose name belongs to another config's promotion (R10).
+    /// Skips a sequence number, because another config's promotion already has the name that this number would produce.
     ReserveSequence,
-    /// Creates a promotion. Always the last step of its plan (R1).
+    /// Creates a promotion. This is always the last step of a plan.
     Create,
-    /// Sets `Approved=False/WaitingForApproval` (P17).
+    /// Marks a promotion as waiting for approval, with the condition `Approved=False/WaitingForApproval`.
     AwaitApproval,
-    /// Sets `Succeeded=False/PromotionSuperseded` (P26).
+    /// Marks a promotion as superseded, with the condition `Succeeded=False/PromotionSuperseded`.
     Supersede,
-    /// Sets `Succeeded=False/PromotionTargetUnresolved` (P32).
+    /// Marks a promotion as blocked because its target Stage cannot be found or read, with the condition
+    /// `Succeeded=False/PromotionTargetUnresolved`.
     Block,
-    /// Sets `Succeeded=False/PromotionRunning` and stores the Stage reference (P34).
+    /// Starts a promotion: sets the condition `Succeeded=False/PromotionRunning`, and stores the target Stage in
+    /// `status.promotedStageRef`.
     Start,
-    /// Stores the Stage reference of a promotion that an older version started (R9).
+    /// Fills in `status.promotedStageRef` for a promotion that an older release of Konfidence started without that
+    /// field.
     StoreStage,
-    /// Records a resumption or a failed fence in the attempt annotation (R6, P36).
+    /// Counts a retry of a Stage write in the promotion's annotation `konfidence.cloud/attempt`, which determines the
+    /// back-off. A failed [`Fence`](Self::Fence) step is counted in the same way.
     Attempt,
-    /// Writes vector, record and promoted-by annotation in one patch of the Stage.
+    /// Patches the target Stage: sets `spec.vector`, and the annotations that identify the promotion which wrote it.
     WriteStage(WritePhase),
-    /// Sets `Succeeded=True/PromotionSucceeded`.
+    /// Marks a promotion as succeeded, with the condition `Succeeded=True/PromotionSucceeded`.
     Finish,
-    /// Fences the Stage (R7).
+    /// Writes the annotation `konfidence.cloud/fenced` on the Stage before a started promotion is marked as failed.
+    /// That changes the Stage's `resourceVersion`, so a delayed write of the promotion's vector gets a conflict.
     Fence,
-    /// Sets `Succeeded=False/PromotionTimedOut` or `PromotionFailed`.
+    /// Marks a promotion as failed, with the condition `Succeeded=False` and the reason `PromotionTimedOut` or
+    /// `PromotionFailed`.
     Fail,
-    /// Reports in the condition's message that the fence is refused or fails (P37).
+    /// Reports in the promotion's `Succeeded` condition that the promotion cannot be marked as failed yet, because the
+    /// Stage write that has to come first ([`Fence`](Self::Fence)) was refused or has failed.
     NoteRefusal,
-    /// Reports in the condition's message why a promotion in progress writes no Stage (P53).
+    /// Reports in the `Succeeded` condition of a started promotion that no Stage is written, because
+    /// `status.promotedStageRef` does not match the promotion's target.
     NoteReference,
-    /// Writes the config's sequence and mirrors, once nothing is left to create or start (R14).
+    /// Updates the config's status with the last sequence number used, and with the conditions of the last promotion
+    /// and of the last successful promotion. This step is planned only when no promotion is left to create or start.
     WriteConfigStatus,
-    /// Deletes a terminal promotion (P43, P44).
+    /// Deletes a finished promotion, as `keepLastPromotions` or `ttlAfterFinished` requires.
     Delete,
-    /// Records in the annotation `source-active` that the source has served the vector for the soak (R70).
+    /// Records in the promotion's annotation `konfidence.cloud/source-active` that the vector has been active in the
+    /// source Stage for the required soak time.
     OpenSourceGate,
-    /// Writes `status.state` alone, because the source gate changes no condition (R70).
+    /// Updates only the promotion's `status.state`. This is needed when the promotion begins or stops waiting for its
+    /// vector to be active in the source Stage, because that changes none of its conditions.
     ShowState,
-    /// Adds or removes the annotation `gated`, as the target gains or loses its policies (G4).
+    /// Adds the annotation `konfidence.cloud/gated` to a promotion when a policy begins to apply to its target Stage,
+    /// and removes it when no policy applies any more. The annotation makes the promotion wait for the policies' gates.
     Stamp,
-    /// Has the Stage try a failed hook once more, because its push has run again (D286).
+    /// Tells the target Stage to retry a failed deployment hook, because `konfidence push` was run again for the same
+    /// vector.
     Rerun,
 }
 

@@ -12,33 +12,38 @@ use crate::promotion::Promotions;
 use crate::promotion::steps::Action;
 use crate::store::{Key, Version};
 
-/// A Stage write of this pass that failed for a reason other than a conflict.
+/// A write to a Stage that failed during the current reconcile, for a reason other than a conflict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StageWriteFailure {
-    /// Uid of the promotion that was being executed or retired.
+    /// The UID of the promotion for which the Stage was written.
     pub promotion: String,
-    /// The promotion's version after the same plan last wrote it, if it did.
+    /// The promotion's UID and `resourceVersion` after the last write to it in the same plan. `None` if that plan did
+    /// not write the promotion.
     pub version: Option<Version>,
-    /// The part of the execution in which the write failed.
+    /// Whether the write was made to start the promotion, to retry it, or to give up on it.
     pub phase: WritePhase,
-    /// Whether the server refused it permanently. Otherwise the outcome is unknown and the write is retried.
+    /// Whether the API server refused the write permanently. If `false`, it is unknown whether the write was stored,
+    /// and the write is retried.
     pub refused: bool,
-    /// The server's message, truncated.
+    /// The API server's error message, truncated if it is long.
     pub message: String,
-    /// The time of the decision that planned the write.
+    /// The time at which the controller planned the failed write.
     pub at: Timestamp,
 }
 
-/// The part of an execution that a Stage write belongs to.
+/// The occasion on which the controller writes a Stage for a promotion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum WritePhase {
-    /// The plan that starts the promotion: no other controller can have written for it yet.
+    /// The first write, made when the promotion starts. No other controller can have written the Stage for this
+    /// promotion yet.
     Start,
-    /// A plan that resumes the promotion: an earlier attempt may still be in flight.
+    /// A retry of the write for a promotion that is already in progress. An earlier attempt may still be on its way to
+    /// the API server.
     Resumption,
-    /// The plan that fences the Stage.
+    /// The write made just before a promotion is marked as failed. It changes an annotation of the Stage, so that a
+    /// delayed write of the promotion's vector gets a conflict.
     Retirement,
 }
 
@@ -48,7 +53,8 @@ impl StageWriteFailure {
         failures.iter().rev().find_map(Self::of)
     }
 
-    /// Extracts the failure from `report`, if that is a Stage write that failed without a conflict.
+    /// Returns the failure that `report` describes. Returns `None` unless the reported step is a Stage write that
+    /// failed for a reason other than a conflict.
     pub fn of(report: &Report<Promotions>) -> Option<Self> {
         let act = &report.step.action;
         let phase = match act.kind {

@@ -52,11 +52,11 @@ impl Explain for Promotions {
 }
 
 impl Reconciler<Promotions> {
-    /// Explains one promotion, whether or not it is a member of the config that it names. Returns `None` if it does
-    /// not exist. Writes nothing.
+    /// Explains what one promotion is waiting for and what happens to it next. This also works for a promotion left
+    /// over from a deleted config. Returns `None` if the promotion does not exist, and writes nothing.
     ///
     /// # Errors
-    /// Any error of the store's reads.
+    /// Returns a [`StoreError`] if a read fails.
     pub async fn explain_promotion(&self, key: &Key<VectorPromotion>) -> Result<Option<Fact>, StoreError> {
         let Some(promotion) = self.store().get(key).await? else { return Ok(None) };
         let config = Key::new(key.namespace(), &promotion.spec.vector_promotion_config_name);

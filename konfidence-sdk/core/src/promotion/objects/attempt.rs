@@ -17,24 +17,26 @@ use konfidence_types::{VectorPromotion, annotation};
 
 use super::clock_skew::trusted_time;
 
-/// The latest resumption of an execution.
+/// The latest retry of a promotion's Stage write, as stored in the promotion's annotation `konfidence.cloud/attempt`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempt {
-    /// Number of resumptions so far.
+    /// The number of times that the Stage write has been retried so far.
     pub number: u32,
-    /// Time at which the attempt was recorded.
+    /// The time at which the latest retry was recorded.
     pub at: Timestamp,
 }
 
 impl Attempt {
-    /// Reads the attempt of `promotion`. An annotation that does not parse counts as absent.
+    /// Reads the latest retry from the annotation of `promotion`. Returns `None` if the annotation is missing or does
+    /// not parse.
     pub fn of(promotion: &VectorPromotion) -> Option<Self> {
         let text = promotion.metadata.annotations.as_ref()?.get(annotation::ATTEMPT)?;
         let (number, at) = text.split_once('@')?;
         Some(Self { number: number.parse().ok()?, at: at.parse().ok()? })
     }
 
-    /// Returns the earliest time of the next attempt.
+    /// Returns the earliest time at which the Stage write may be retried again. The back-off is 8 seconds after the
+    /// first retry, 16 after the second, and 30 from then on.
     pub fn next_not_before(self) -> Timestamp {
         let seconds = match self.number {
             0 => 0,
@@ -51,12 +53,13 @@ impl Attempt {
         Self::of(promotion).map(|last| Self { at: trusted_time(last.at, promotion, now), ..last })
     }
 
-    /// Returns when the next attempt is due, or `None` if it is due at `now`.
+    /// Returns the time at which the back-off ends, or `None` if the Stage write may already be retried at `now`.
     pub fn waits_until(self, now: Timestamp) -> Option<Timestamp> {
         Some(self.next_not_before()).filter(|due| now < *due)
     }
 
-    /// Returns the attempt that follows `last`, dated `now`.
+    /// Returns the next attempt, with the time `now` and a number one higher than that of `last`. Without `last`, the
+    /// number is 1.
     pub fn following(last: Option<Self>, now: Timestamp) -> Self {
         Self { number: last.map_or(0, |last| last.number).saturating_add(1), at: now }
     }

@@ -12,7 +12,8 @@ use crate::naming;
 use crate::promotion::snapshot::source::version_text;
 use crate::store::Version;
 
-/// Returns whether promotions of `config` need approval. The default is yes from a Stage and no from a template (P10).
+/// Returns whether the promotions of `config` need approval. Unless `spec.requireApproval` is set, they do if the
+/// source is a Stage, and do not if the source is a template.
 pub fn requires_approval(config: &VectorPromotionConfig) -> bool {
     config.spec.require_approval.unwrap_or(config.spec.source.kind == SourceKind::Stage)
 }

@@ -7,22 +7,26 @@ use konfidence_types::{VectorPromotion, annotation};
 use kube::core::ResourceExt;
 use serde::{Deserialize, Serialize};
 
-/// Content of the annotation `konfidence.cloud/overrules`.
+/// The content of the annotation `konfidence.cloud/overrules`, which puts a flow on hold.
+///
+/// A promotion gets this annotation when its vector deliberately differs from the source's vector, as in a rollback.
+/// While the hold lasts, the controller does not promote the source's vector.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overrule {
-    /// The source's vector when the promotion was created.
+    /// The vector that is held back: the one that the source had when the promotion was created.
     pub vector: String,
-    /// The user who created the promotion.
+    /// The user who created the promotion, or the text `its policy` for an automatic rollback.
     pub by: String,
 }
 
 impl Overrule {
-    /// Reads the annotation of `promotion`, if it is present and parses.
+    /// Reads the annotation `konfidence.cloud/overrules` of `promotion`. Returns `None` if it is missing or does not
+    /// parse.
     pub fn of(promotion: &VectorPromotion) -> Option<Self> {
         promotion.annotations().get(annotation::OVERRULES).and_then(|text| serde_json::from_str(text).ok())
     }
 
-    /// Serializes the annotation.
+    /// Returns the JSON text to store in the annotation `konfidence.cloud/overrules`.
     pub fn text(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }

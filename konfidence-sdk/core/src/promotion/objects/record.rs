@@ -20,31 +20,35 @@ use serde_json::Value;
 
 use super::overrule::Overrule;
 
-/// The last promotion of one config to a Stage.
+/// The last promotion that one config made to a Stage, as stored in the Stage's annotation
+/// `konfidence.cloud/promotions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Uid of the config; empty when a promotion without a config wrote it.
+    /// The UID of the promotion's config. It is empty if the config did not exist when the promotion wrote the Stage.
     #[serde(default)]
     pub owner: String,
-    /// Sequence of the promotion.
+    /// The sequence number of the promotion.
     pub sequence: i64,
-    /// Uid of the promotion.
+    /// The UID of the promotion.
     pub promotion: String,
-    /// Vector of the promotion, which distinguishes another writer's edit (P51) from a new source vector.
+    /// The vector that the promotion wrote. If the Stage has a different vector now, someone else has changed the
+    /// Stage.
     #[serde(default)]
     pub vector: String,
-    /// The hold of the promotion, if it overruled the source (P52).
+    /// The hold that the promotion put on its flow, if it deliberately promoted a vector other than the source's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<RecordedHold>,
 }
 
-/// A hold in a Stage's record, where it outlasts its promotion.
+/// A hold on a flow, copied to an annotation of the target Stage so that it stays in force even if the promotion that
+/// created it is deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RecordedHold {
-    /// Name of the promotion.
+    /// The name of the promotion that put the flow on hold.
     pub name: String,
-    /// Its annotation `konfidence.cloud/overrules`.
+    /// Which source vector is held back, and by whom. This is a copy of the promotion's annotation
+    /// `konfidence.cloud/overrules`.
     pub overrules: Overrule,
 }
 
@@ -54,7 +58,8 @@ impl RecordedHold {
     }
 }
 
-/// All records on one Stage, by config name.
+/// The content of a Stage's annotation `konfidence.cloud/promotions`, which maps the name of each config to its last
+/// promotion to that Stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Records {
     /// The raw JSON of each entry.
@@ -64,7 +69,8 @@ pub struct Records {
 }
 
 impl Records {
-    /// Reads the records of `stage`.
+    /// Reads the annotation `konfidence.cloud/promotions` of `stage`. The result is empty if the Stage has no such
+    /// annotation.
     pub fn of(stage: &Stage) -> Self {
         match Some(text_of(stage)).filter(|text| !text.is_empty()).map(raw_fields) {
             None => Self::default(),
@@ -73,17 +79,19 @@ impl Records {
         }
     }
 
-    /// Returns the record under `name`, for any owner.
+    /// Returns the last promotion of the config called `name`, even if an earlier config of that name made it. Returns
+    /// `None` if the entry is missing or does not parse.
     pub fn named(&self, name: &str) -> Option<Record> {
         self.entries.get(name).and_then(|entry| serde_json::from_str(entry).ok())
     }
 
-    /// Returns whether the entry `name`, or the whole annotation, does not parse (P54).
+    /// Returns whether the entry for the config called `name`, or the whole annotation, does not parse.
     pub fn is_unreadable(&self, name: &str) -> bool {
         self.is_broken || (self.entries.contains_key(name) && self.named(name).is_none())
     }
 
-    /// Serializes the annotation with the entry `name` replaced, preserving other entries and unknown fields.
+    /// Returns the annotation's JSON text with `record` as the entry for the config called `name`. Other entries and
+    /// unknown fields are preserved.
     pub fn text_with(&self, name: &str, record: &Record) -> String {
         let mut all = self.entries.clone();
         all.insert(name.to_owned(), entry(self.entries.get(name), record));

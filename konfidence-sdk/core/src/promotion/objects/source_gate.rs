@@ -7,8 +7,8 @@ use kube::core::ResourceExt;
 use super::new_promotion::requires_approval;
 use crate::condition::foreign;
 
-/// Returns whether `promotion` has the source gate and the controller has not opened it yet. Such a promotion is
-/// `Waiting`, approved or not.
+/// Returns whether `promotion` still waits for its vector to be active in the source Stage, including any required
+/// soak. Such a promotion is `Waiting`, even if it is approved.
 pub fn awaits_source(promotion: &VectorPromotion) -> bool {
     crate::internal::marks::awaits_source(promotion)
 }

@@ -24,37 +24,40 @@ use kube::core::ResourceExt;
 use super::source_gate::awaits_source;
 use crate::internal::marks::{CLEARANCE, GATED, Marked};
 
-/// The phase of a promotion. It is finer than the [`PromotionState`] that the API shows.
+/// The phase of a promotion. It is more detailed than the [`PromotionState`] in `status.state`: for example, it
+/// distinguishes the kinds of failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Phase {
-    /// A gate is closed.
+    /// The promotion waits for an approval or for another gate.
     Waiting,
-    /// Every gate has passed.
+    /// The promotion has passed every gate, and can start when it is its turn.
     Ready,
-    /// Every gate has passed, but the target does not resolve.
+    /// The promotion has passed every gate, but its target Stage cannot be found or read.
     Blocked,
-    /// `Succeeded=Unknown`. The promotion is never executed, blocks no other, and can be superseded.
+    /// The promotion's `Succeeded` condition has the status `Unknown`. Such a promotion is never executed, does not
+    /// block other promotions, and can be superseded.
     Unknown,
-    /// The promotion is being executed.
+    /// The promotion has started, and the controller is writing its vector to the Stage.
     InProgress,
-    /// The Stage was written.
+    /// The promotion's vector was written to the target Stage.
     Succeeded,
-    /// A newer promotion took its place.
+    /// The promotion will never run, usually because a newer promotion replaced it.
     Superseded,
-    /// The execution passed its deadline.
+    /// The promotion failed because the Stage was not written within five minutes of the start.
     TimedOut,
-    /// The API server refused the Stage write permanently.
+    /// The promotion failed with the reason `PromotionFailed`, usually because the API server permanently refused the
+    /// write to the Stage.
     Refused,
     /// A user rejected the promotion.
     Rejected,
-    /// The promotion ended for a reason that this version does not know.
+    /// The promotion failed with a reason that this release of Konfidence does not know.
     FailedOtherwise,
 }
 
 impl Phase {
-    /// Derives the phase from a promotion's conditions. They do not show the source gate, which
-    /// [`of_promotion`](Self::of_promotion) includes.
+    /// Derives the phase from a promotion's conditions alone. The conditions do not show whether the promotion waits
+    /// for its source Stage or for a policy; use [`of_promotion`](Self::of_promotion) to take those into account.
     pub fn of(conditions: &[Condition], require_approval: bool) -> Self {
         let Some(succeeded) = condition(conditions, condition_type::SUCCEEDED) else {
             return if gate_is_open(conditions, require_approval) { Self::Ready } else { Self::Waiting };
@@ -72,7 +75,7 @@ impl Phase {
         }
     }
 
-    /// Returns the phase of a stored promotion.
+    /// Returns the phase of `promotion`, based on its conditions and on all gates that it has to pass.
     pub fn of_promotion(promotion: &VectorPromotion) -> Self {
         Self::with_conditions(promotion, conditions_of(promotion))
     }
@@ -85,7 +88,7 @@ impl Phase {
         }
     }
 
-    /// Returns the state that the API shows.
+    /// Returns the value that a promotion in this phase has in `status.state`.
     pub fn state(self) -> PromotionState {
         match self {
             Self::Waiting => PromotionState::Waiting,
@@ -100,46 +103,50 @@ impl Phase {
         }
     }
 
-    /// Returns whether the promotion has ended. It is never written again, only deleted (P22).
+    /// Returns whether the promotion has ended. The controller never updates an ended promotion, but may delete it.
     pub fn is_terminal(self) -> bool {
         !matches!(self, Self::Waiting | Self::Ready | Self::Blocked | Self::Unknown | Self::InProgress)
     }
 
-    /// Returns whether the promotion is being executed or can still be.
+    /// Returns whether the promotion is in progress or can still start.
     pub fn may_yet_run(self) -> bool {
         !self.is_terminal() && self != Self::Unknown
     }
 
-    /// Returns whether an execution failed, which delays the next one (P38). A rejection is not such a failure (P18).
+    /// Returns whether the promotion started and then failed or timed out. After such a failure, the controller waits
+    /// before it promotes the same vector again. A rejection does not count as such a failure.
     pub fn is_execution_failure(self) -> bool {
         matches!(self, Self::TimedOut | Self::Refused)
     }
 
-    /// Returns whether an execution began, whatever its result.
+    /// Returns whether the promotion was ever started, whatever the result.
     pub fn was_started(self) -> bool {
         matches!(self, Self::InProgress | Self::Succeeded | Self::TimedOut | Self::Refused)
     }
 }
 
-/// Returns whether the Stage of `promotion` has policies that have not cleared it. It is then `Waiting`, approved or not.
+/// Returns whether `promotion` still waits for the policies of its target Stage to allow it. Such a promotion is
+/// `Waiting`, even if it is approved.
 pub fn awaits_clearance(promotion: &VectorPromotion) -> bool {
     promotion.has(&GATED) && !promotion.has(&CLEARANCE)
 }
 
-/// Returns the stored conditions of a promotion, which are empty before the first status write.
+/// Returns the `status.conditions` of a promotion, or an empty slice if it has no status yet.
 pub fn conditions_of(promotion: &VectorPromotion) -> &[Condition] {
     promotion.status.as_ref().map_or(&[], |status| &status.conditions)
 }
 
-/// Returns whether the promotion needs approval, by its field or by the annotation that survives if a schema drops the
-/// field (P57).
+/// Returns whether the promotion needs approval, according to `spec.requireApproval` or the annotation
+/// `konfidence.cloud/requires-approval`. The annotation is a safeguard in case an outdated CRD drops the field.
 pub fn needs_approval(promotion: &VectorPromotion) -> bool {
     promotion.spec.require_approval || promotion.annotations().contains_key(annotation::REQUIRES_APPROVAL)
 }
 
-/// Returns whether the approval gate is open. Only `Approved=True` opens it; `status.approval` merely records the
-/// approver. A promotion that needs no approval has no such condition (P17), so one that has it waits until it is true,
-/// whatever its field says.
+/// Returns whether a promotion with these conditions is approved or needs no approval.
+///
+/// If there is an `Approved` condition, its status must be `True`, whatever `require_approval` is. Without that
+/// condition, the result is `true` only if `require_approval` is `false`. The field `status.approval` has no effect: it
+/// only records who approved.
 pub fn gate_is_open(conditions: &[Condition], require_approval: bool) -> bool {
     condition(conditions, condition_type::APPROVED).map_or(!require_approval, |approved| approved.status == "True")
 }

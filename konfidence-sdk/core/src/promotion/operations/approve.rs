@@ -15,29 +15,33 @@ use crate::promotion::objects::state::{Phase, conditions_of, gate_is_open, needs
 use crate::store::{Key, ObjectRef};
 
 impl Reconciler<Promotions> {
-    /// Approves a promotion and returns it. Writes `Approved=True/ManuallyApproved`, approver, time and the derived
-    /// state in one conditional status write, then emits `PromotionApproved`.
+    /// Approves a promotion and returns the updated object. One conditional status write sets the condition
+    /// `Approved=True/ManuallyApproved`, the approver, the time and `status.state`. Then a `PromotionApproved` event is
+    /// emitted.
     ///
-    /// The approval covers the promotion's vector, source and target, which are immutable (P19). The source gate,
-    /// order, superseding and target resolution still apply. Of two concurrent approvers exactly one succeeds.
+    /// The approval applies to the promotion's vector, source and target, which are immutable. An approved promotion
+    /// must still pass its other gates, wait for its turn and find its target Stage, and a newer promotion can still
+    /// supersede it. If two users approve at the same time, exactly one of them succeeds.
     ///
-    /// It casts no vote and protects no hotfix, as `project::Project::approve` does.
+    /// Unlike `project::Project::approve`, this method does not vote in a policy gate that counts approvals, and does
+    /// not check whether the promotion would undo a hotfix.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// A [`Refusal`] if `approver` is blank, or if the promotion does not exist, has ended, is being deleted, needs no
-    /// approval or is already approved. After an uncertain [`Refusal::Store`], call again: an approval that was stored
-    /// is reported as [`Refusal::AlreadyApproved`].
+    /// Returns a [`Refusal`] if `approver` is blank, or if the promotion does not exist, has ended, is being deleted,
+    /// needs no approval or is already approved. If a [`Refusal::Store`] leaves it unclear whether the write was
+    /// stored, call the method again: it returns [`Refusal::AlreadyApproved`] if the first call worked.
     pub async fn approve(&self, key: &Key<VectorPromotion>, approver: &str) -> Result<Arc<VectorPromotion>, Refusal> {
         self.approve_vector(key, None, approver).await
     }
 
-    /// Approves as [`approve`](Self::approve) does, if the promotion has the `reviewed` vector. A name alone may have
-    /// been given to another promotion since the approver looked at it.
+    /// Approves a promotion like [`approve`](Self::approve), but only if its vector is `reviewed`. This protects the
+    /// approver in case another promotion has taken the same name since the review. With `None`, the vector is not
+    /// checked.
     ///
     /// # Errors
-    /// Those of `approve`, and [`Refusal::OtherVector`].
+    /// Returns the same errors as `approve`, and [`Refusal::OtherVector`] if the promotion's vector is not `reviewed`.
     pub async fn approve_vector(
         &self,
         key: &Key<VectorPromotion>,
@@ -47,11 +51,11 @@ impl Reconciler<Promotions> {
         self.approve_with_comment(key, reviewed, approver, "").await
     }
 
-    /// Approves as [`approve_vector`](Self::approve_vector) does, and appends `comment`, unless it is empty, to the
-    /// message of `Approved`. All users can read it.
+    /// Approves a promotion like [`approve_vector`](Self::approve_vector), and adds `comment` to the message of its
+    /// `Approved` condition unless the comment is empty. Everyone who can read the promotion can read the comment.
     ///
     /// # Errors
-    /// Those of `approve_vector`.
+    /// Returns the same errors as `approve_vector`.
     pub async fn approve_with_comment(
         &self,
         key: &Key<VectorPromotion>,

@@ -5,23 +5,27 @@ use serde::Serialize;
 
 use crate::kernel::{FactState, Remedy};
 
-/// The state of a project, as [`overview`](crate::kernel::Reconciler::overview) returns it and `konfidence status -o json`
-/// prints it. Its texts are not escaped.
+/// The state of a project, as [`overview`](crate::kernel::Reconciler::overview) returns it and
+/// `konfidence status -o json` prints it. Its strings are not escaped, so escape them before you show them in a
+/// terminal or in HTML.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Overview {
     /// The namespace of the project.
     pub project: String,
-    /// One chain for each template, then those that begin at a Stage. Every Stage is in one of them.
+    /// The project's Stages, grouped into chains that promote from one Stage to the next. The chains that begin at a
+    /// template come first, followed by those that begin at a Stage. Every Stage is in exactly one chain.
     pub chains: Vec<Chain>,
-    /// One message for each object or namespace that could not be read, and is left out.
+    /// One message for each object or namespace that is missing from the overview because it could not be read, and one
+    /// for each unknown Konfidence annotation.
     pub problems: Vec<String>,
 }
 
 impl Overview {
-    /// Returns each promotion that waits for the approval that its config requires, with its Stage.
+    /// Returns each promotion that is waiting for approval, together with its target Stage.
     ///
-    /// In a flow, the promotion that was created last comes first. After a user's `promote` or `retry`, that may have an older vector.
+    /// Within a flow, the most recently created promotion comes first. That promotion does not always have the newest
+    /// vector, because a user can `promote` or `retry` an older one.
     pub fn awaiting_approval(&self) -> impl Iterator<Item = (&StageOverview, &PromotionOverview)> {
         let stages = self.chains.iter().flat_map(|chain| &chain.stages);
         let all =
@@ -30,104 +34,112 @@ impl Overview {
     }
 }
 
-/// A template or a Stage, and the Stages that follow it directly or through others.
+/// A promotion path: a first template or Stage, and all Stages that get their vectors from it, directly or through
+/// other Stages.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Chain {
-    /// The template at its beginning; `None` if it begins at its first Stage.
+    /// The template at which the chain begins. `None` if the chain begins at a Stage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub template: Option<TemplateOverview>,
-    /// Depth first from the beginning. A Stage with several sources is listed after the first that reaches it.
+    /// The Stages of the chain, in depth-first order from its beginning. A Stage with several sources is listed only
+    /// once, after the source that is visited first.
     pub stages: Vec<StageOverview>,
 }
 
-/// A template in a [`Chain`].
+/// The state of the template at which a [`Chain`] of promotions begins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct TemplateOverview {
     /// Name of the template.
     pub name: String,
-    /// Whether it was found. A config can name one that does not exist.
+    /// Whether the template was found. A config can refer to a template that does not exist.
     pub found: bool,
-    /// Its latest vector, if it has one.
+    /// The template's latest vector, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
-    /// Why it gets no new vectors: the status, reason and message of its condition `Ready`, unless that is true.
+    /// Why the template gets no new vectors: the status, reason and message of its `Ready` condition. `None` if that
+    /// condition is `True` or absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }
 
-/// A Stage in a [`Chain`].
+/// The state of one Stage in a [`Chain`] of promotions.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct StageOverview {
-    /// Name of its Landscape.
+    /// The name of the Stage's Landscape.
     pub landscape: String,
     /// Name of the Stage.
     pub name: String,
-    /// Whether it was found. A config can name one that does not exist or cannot be read.
+    /// Whether the Stage was found. A config can refer to a Stage that does not exist or cannot be read.
     pub found: bool,
-    /// The vector that it asks for, if any.
+    /// The vector that should run in the Stage, from `spec.vector`. `None` if the Stage has no vector or was not found.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
-    /// What it serves; `None` if its status has neither an active record nor one of the conditions.
+    /// What is running in the Stage. `None` if the Stage's status reports neither an active vector nor any of the
+    /// conditions in [`ServingOverview::conditions`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub serving: Option<ServingOverview>,
-    /// The configs whose target it is, by name.
+    /// The configs that promote to this Stage, sorted by name.
     pub flows: Vec<FlowOverview>,
 }
 
-/// What a Stage serves, by its status.
+/// What is running in a Stage, according to the Stage's status.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct ServingOverview {
-    /// The active vector, if there is one and `Ready` does not report its record as unreadable.
+    /// The Stage's active vector. `None` if no vector is active, or if the Stage's `Ready` condition reports that the
+    /// stored active vector is unreadable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
-    /// For a pushed application, the vectors that may answer its requests. During an update or a return, that is not `vector` alone.
+    /// The vectors of a pushed application that may currently receive requests. During an update or an automatic
+    /// rollback, these can include a vector other than the active one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub answering: Vec<String>,
-    /// Those of the conditions `Ready`, `Serving`, `Stalled`, `GatewayPending`, `SideBySide`, `Connected` and `PodFailing` that
-    /// the Stage has. For a pushed application, also `Returned`, `ActiveVectorDown`, `Impact`, `ReturnIncomplete` and `Remarks`.
+    /// The Stage's conditions of the types `Ready`, `Serving`, `Stalled`, `GatewayPending`, `SideBySide`, `Connected`
+    /// and `PodFailing`. For a pushed application, the types `Returned`, `ActiveVectorDown`, `Impact`,
+    /// `ReturnIncomplete`, `ChangedByHand`, `Remarks` and `Unready` are included too.
     pub conditions: Vec<Condition>,
-    /// The cluster whose agent acts for it. `None`: it is in this one.
+    /// The name of the remote cluster whose agent deploys this Stage. `None` if the Stage is not deployed by an agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// Whether it runs a pushed application.
+    /// Whether the Stage runs a pushed application.
     #[serde(skip)]
     pub has_application: bool,
 }
 
-/// A config, and what waits in it.
+/// The state of one config: its source, its unfinished promotions, and what they are waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct FlowOverview {
     /// Name of the config.
     pub config: String,
-    /// Its source.
+    /// The template or Stage that the config promotes from.
     pub source: SourceRef,
-    /// Whether its promotions need approval.
+    /// Whether the config's promotions need approval.
     pub requires_approval: bool,
-    /// What holds up the whole flow, such as a hold or a suspension.
+    /// The reasons why the whole flow is waiting, such as a hold or a suspension.
     pub waits: Vec<WaitOverview>,
-    /// The promotions that have not ended, newest first: the ten newest, and the one that runs or starts next.
+    /// The config's unfinished promotions, newest first. The list has the ten newest, plus the promotion that is in
+    /// progress or starts next.
     pub promotions: Vec<PromotionOverview>,
-    /// Number of all promotions that have not ended.
+    /// The total number of the config's unfinished promotions, including those that `promotions` leaves out.
     pub live: u64,
 }
 
-/// A promotion that has not ended.
+/// The state of an unfinished promotion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct PromotionOverview {
     /// Name of the promotion.
     pub name: String,
-    /// The vector that it carries.
+    /// The vector that is being promoted.
     pub vector: String,
-    /// Its state, such as `Waiting`.
+    /// The promotion's state, such as `Waiting`.
     pub state: &'static str,
-    /// What it waits for.
+    /// Everything that the promotion is waiting for.
     pub waits: Vec<WaitOverview>,
 }
 
@@ -137,11 +149,11 @@ pub struct PromotionOverview {
 pub struct WaitOverview {
     /// Machine-readable cause, such as `Approval` or `Held`.
     pub reason: &'static str,
-    /// [`FactState::Blocked`] if a user has to act.
+    /// The kind of wait. It is [`FactState::Blocked`] if the wait does not end until a user acts.
     pub state: FactState,
-    /// The statement for users.
+    /// A human-readable description of the wait.
     pub text: String,
-    /// The operation that ends the wait, if a user has one.
+    /// The operation with which a user can end the wait, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<Remedy>,
 }

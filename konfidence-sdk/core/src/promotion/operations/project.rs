@@ -28,18 +28,20 @@ pub(super) struct Project {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StageNamespaces {
-    /// The managed namespace of each Landscape that has one, by the name of the Landscape.
+    /// A map from the name of each Landscape to the namespace that contains its Stages.
     pub by_landscape: BTreeMap<String, String>,
-    /// One message for each Landscape that is left out, with the reason.
+    /// One message for each Landscape whose namespace could not be determined, with the reason.
     pub problems: Vec<String>,
 }
 
 impl Reconciler<Promotions> {
-    /// Returns the namespaces of the Landscapes in the namespace `project`. A recorded namespace counts only if its
-    /// labels confirm it (P1), so the result never leads to the Stages of another project.
+    /// Returns the namespace that contains the Stages of each Landscape in `project`. A Landscape's `status.namespace`
+    /// is accepted only if that namespace is labelled as belonging to the Landscape, so the result never includes a
+    /// namespace of another project.
     ///
     /// # Errors
-    /// Any error of the store's reads, except that a namespace which the caller may not read is a problem of the result.
+    /// Returns a [`StoreError`] if a read fails. A namespace that the caller is not allowed to read is not an error: it
+    /// is reported in [`StageNamespaces::problems`].
     pub async fn stage_namespaces(&self, project: &str) -> Result<StageNamespaces, StoreError> {
         let read = Reader::cached(self.store());
         let mut found = StageNamespaces::default();

@@ -40,20 +40,28 @@ pub(super) struct Request<'a> {
 }
 
 impl Reconciler<Promotions> {
-    /// Creates and returns the next promotion of `config` for `vector`, with the config's target and gate. Emits
-    /// `PromotionCreated` on the config.
+    /// Creates and returns a promotion of `vector`, on behalf of the user `by`. The promotion gets the target and the
+    /// approval setting of `config`. A `PromotionCreated` event is emitted on the config.
     ///
-    /// If the source has another vector, the promotion is a hold (`konfidence.cloud/overrules`): drift creates nothing
-    /// until the source changes or the hold is [released](Self::release), so automation does not undo a rollback.
-    /// Promoting the target's current vector keeps it there. A hold does not wait for the source gate.
+    /// If the source has a different vector, the promotion puts the flow on hold with the annotation
+    /// `konfidence.cloud/overrules`. The controller then does not promote the source's vector until the source changes
+    /// or the hold is [released](Self::release), so it does not undo a rollback. To keep the target at its current
+    /// vector, promote that vector. A promotion that creates a hold does not wait for its vector to be active in the
+    /// source.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// A [`Refusal`] if `by` is blank, `vector` is empty or has a control character, the config does not exist, is
-    /// being deleted, suspended, not initialised or out of sequences, or if its source gate, source or record does not parse. After
-    /// an uncertain [`Refusal::Store`] the promotion may exist: check before calling again. [`Refusal::NotStored`] says
-    /// whether it does.
+    /// Returns a [`Refusal`] in these cases:
+    ///
+    /// * `by` is blank, or `vector` is empty or contains a control character.
+    /// * The config does not exist, is being deleted, is suspended, has no `status.sequence` yet, or has used up its
+    ///   sequence numbers.
+    /// * The source, the config's annotation `konfidence.cloud/require-source-active`, or the config's entry in the
+    ///   target's annotation `konfidence.cloud/promotions` does not parse.
+    ///
+    /// After a [`Refusal::Store`] such as a timeout, the promotion may have been created, so check before you call the
+    /// method again. The message of [`Refusal::NotStored`] states whether the promotion exists.
     pub async fn promote(
         &self,
         config: &Key<VectorPromotionConfig>,
@@ -63,11 +71,13 @@ impl Reconciler<Promotions> {
         self.promote_if(config, vector, by, &|_| true).await
     }
 
-    /// Promotes as [`promote`](Self::promote) does, if `is_unchanged` accepts what is read before each attempt to write.
-    /// A precondition on [`Snapshot::highest_sequence`] makes a request that is sent twice create one promotion.
+    /// Creates a promotion like [`promote`](Self::promote), but only if the precondition `is_unchanged` returns `true`.
+    /// The precondition is called with freshly read objects before each attempt to write.
+    ///
+    /// If it checks [`Snapshot::highest_sequence`], a request that is sent twice creates only one promotion.
     ///
     /// # Errors
-    /// Those of `promote`, and [`Refusal::Changed`].
+    /// Returns the same errors as `promote`, and [`Refusal::Changed`] if `is_unchanged` returns `false`.
     pub async fn promote_if(
         &self,
         config: &Key<VectorPromotionConfig>,
@@ -78,12 +88,15 @@ impl Reconciler<Promotions> {
         self.promote_as(config, vector, by, None, is_unchanged).await
     }
 
-    /// Promotes as [`promote_if`](Self::promote_if) does. With a `reason`, which may be empty and is cut at 1,024 bytes, the promotion
-    /// records that and `by` for the history. On a cluster `by` then has to be the caller.
+    /// Creates a promotion like [`promote_if`](Self::promote_if), and can record who asked for it and why.
+    ///
+    /// If `reason` is `Some`, even with an empty text, the promotion stores the reason and the user `by` for the
+    /// release history. The reason is truncated to 1,024 bytes. On a real cluster, `by` must then be the user name with
+    /// which the caller authenticates.
     ///
     /// # Errors
     ///
-    /// Those of `promote_if`.
+    /// Returns the same errors as `promote_if`.
     pub async fn promote_as(
         &self,
         config: &Key<VectorPromotionConfig>,
@@ -103,23 +116,25 @@ impl Reconciler<Promotions> {
             .await
     }
 
-    /// Creates and returns a new promotion with the vector and target of one that failed, was rejected or was
-    /// superseded, and with the config's current gate. Otherwise it behaves like [`promote`](Self::promote).
+    /// Retries a promotion that failed, was rejected or was superseded, by creating and returning a new promotion with
+    /// the same vector and target. The new promotion gets the config's current approval setting. In all other respects
+    /// this works like [`promote`](Self::promote).
     ///
-    /// A retry ignores the delay after failures and resets their count. Retrying a superseded promotion may take the
-    /// target back to an older vector.
+    /// A retry skips the back-off that follows failed promotions, and resets the count of failures. Retrying a
+    /// superseded promotion may take the target back to an older vector.
     ///
     /// # Errors
-    /// Those of `promote`, and a [`Refusal`] if the promotion does not exist, is live, has succeeded or belongs to an
-    /// earlier config of the same name.
+    /// Returns the same errors as `promote`, and a [`Refusal`] if the promotion does not exist, has not ended, has
+    /// succeeded, or belongs to an earlier config of the same name.
     pub async fn retry(&self, key: &Key<VectorPromotion>, by: &str) -> Result<Arc<VectorPromotion>, Refusal> {
         self.retry_if(key, by, &|_| true).await
     }
 
-    /// Retries as [`retry`](Self::retry) does, with the precondition of [`promote_if`](Self::promote_if).
+    /// Retries a promotion like [`retry`](Self::retry), but only if the precondition `is_unchanged` returns `true`. The
+    /// precondition is called with freshly read objects before each attempt to write.
     ///
     /// # Errors
-    /// Those of `retry`, and [`Refusal::Changed`].
+    /// Returns the same errors as `retry`, and [`Refusal::Changed`] if `is_unchanged` returns `false`.
     pub async fn retry_if(
         &self,
         key: &Key<VectorPromotion>,
@@ -129,11 +144,12 @@ impl Reconciler<Promotions> {
         self.retry_as(key, by, None, is_unchanged).await
     }
 
-    /// Retries as [`retry_if`](Self::retry_if) does, and records what [`promote_as`](Self::promote_as) does.
+    /// Retries a promotion like [`retry_if`](Self::retry_if). If `reason` is `Some`, the new promotion also stores the
+    /// reason and the user `by` for the release history, as [`promote_as`](Self::promote_as) describes.
     ///
     /// # Errors
     ///
-    /// Those of `retry_if`.
+    /// Returns the same errors as `retry_if`.
     pub async fn retry_as(
         &self,
         key: &Key<VectorPromotion>,

@@ -13,14 +13,16 @@ use crate::store::Key;
 const MAX_VECTOR: usize = 4096;
 
 impl Reconciler<Promotions> {
-    /// Makes `vector` the latest vector of a template, from which its configs promote it. A
-    /// [version alone](crate::promotion::is_version) is appended to the template's `spec.uploadTarget`. Idempotent.
+    /// Sets `vector` as the latest vector of a template, so that the configs which have this template as their source
+    /// promote it. If `vector` is a [bare version](crate::promotion::is_version) such as `1.2.0`, it is appended to the
+    /// template's `spec.uploadTarget`. The call is idempotent.
     ///
-    /// The digest and the changes in the template's status describe the previous vector, so they are removed. No
-    /// registry is asked whether the vector exists.
+    /// The digest and the list of changes in the template's status describe the previous vector, so they are removed.
+    /// This method does not check that the vector exists in a registry.
     ///
     /// # Errors
-    /// A [`Refusal`] if the template does not exist or is assembled by Konfidence, or if no Stage could carry the vector.
+    /// Returns a [`Refusal`] if the template does not exist, if Konfidence assembles the template's vectors itself, or
+    /// if the vector is blank, contains a control character or is longer than 4,096 characters.
     pub async fn publish(
         &self,
         template: &Key<VectorTemplate>,

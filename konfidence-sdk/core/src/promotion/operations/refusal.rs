@@ -13,7 +13,7 @@ use crate::promotion::objects::state::{Phase, conditions_of};
 use crate::promotion::snapshot::missing::Missing;
 use crate::store::{Key, ObjectRef, StoreError};
 
-/// Error of a user operation.
+/// The error of a user operation such as `approve`, `promote` or `roll_back`.
 ///
 /// ```
 /// use konfidence_sdk::kernel::{Classified, RefusalClass};
@@ -34,7 +34,7 @@ pub enum Refusal {
     /// The config does not exist.
     #[error("config {config} does not exist: create it, or check name and namespace")]
     ConfigNotFound {
-        /// The requested config, or the one that the requested promotion names.
+        /// The config that was requested, or the config that the requested promotion refers to.
         config: Key<VectorPromotionConfig>,
     },
     /// The template does not exist.
@@ -43,228 +43,243 @@ pub enum Refusal {
         /// The requested template.
         template: Key<VectorTemplate>,
     },
-    /// No Stage could carry the vector that was to be published.
+    /// The vector to publish is blank, contains a control character, or is longer than 4,096 characters.
     #[error(
         "the vector for template {template} is blank, has a control character or has more than 4096 characters: name \
          another, <repository>//<component>:<version>"
     )]
     InvalidVector {
-        /// Key of the template.
+        /// The namespace and name of the template.
         template: Key<VectorTemplate>,
     },
-    /// A version alone stands for no vector, or for several.
+    /// The user gave a bare version such as `1.2.0`, and it matches no vector or several vectors of the flow.
     #[error("version {version} does not identify a vector of config {config}: {}", candidates(vectors))]
     AmbiguousVersion {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
-        /// The version that was named.
+        /// The bare version that the user gave.
         version: String,
-        /// The vectors that it may stand for; empty if the flow has carried none yet.
+        /// The full vectors that the version could refer to. The list is empty if the flow has not had any vector yet.
         vectors: Vec<String>,
     },
-    /// The user name is blank.
+    /// The name of the user who performs the operation is blank.
     #[error("no user is named for the operation on {object}: name one")]
     Anonymous {
-        /// The promotion or the config, as `namespace/name`.
+        /// The object of the operation, such as a promotion or a config in the form `namespace/name`.
         object: String,
     },
-    /// The vector is empty.
+    /// The vector to promote is an empty string.
     #[error("no vector is named to be promoted by config {config}: name one, <repository>//<component>:<version>")]
     NoVector {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
     },
-    /// The vector has a control character, which the schemas forbid because vectors reach terminals and headers.
+    /// The vector to promote contains a control character. The CRDs forbid those, because vectors are printed in
+    /// terminals and sent in HTTP headers.
     #[error(
         "the vector to be promoted by config {config} has a control character: name one without, \
          <repository>//<component>:<version>"
     )]
     ControlCharacter {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
     },
-    /// The promotion has another vector than the approver named.
+    /// The promotion's vector is not the one that the approver reviewed.
     #[error("promotion {promotion} is for another vector, {vector}: review that one, or choose another promotion")]
     OtherVector {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// The vector that it has.
+        /// The vector that the promotion actually has.
         vector: String,
     },
     /// The promotion is being deleted.
     #[error("promotion {promotion} is being deleted: choose another one, or promote its vector again")]
     Deleting {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
     },
     /// The config is being deleted.
     #[error("config {config} is being deleted: wait until it is gone, and create it again")]
     ConfigDeleting {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
     },
-    /// A newer promotion took its place, which is final (P29).
+    /// The promotion was superseded, so it can no longer be approved or rejected.
     #[error("promotion {promotion} is superseded by {}: {}", by.as_deref().unwrap_or("a newer promotion"), SUPERSEDED)]
     Superseded {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// Its successor's name, if it is known.
+        /// The name of the promotion that superseded this one, if it is known.
         by: Option<String>,
     },
-    /// The promotion has succeeded or failed, or its result is unknown.
+    /// The promotion can no longer be approved or rejected, because it has succeeded or failed, or its result is
+    /// unknown.
     #[error("promotion {promotion} is already {state} ({reason}: {message}): {}", after(*state))]
     Finished {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// `Succeeded` or `Failed`.
+        /// The state in which the promotion ended: `Succeeded` or `Failed`.
         state: PromotionState,
-        /// Reason of its condition `Succeeded`.
+        /// The reason of the promotion's `Succeeded` condition.
         reason: String,
-        /// Message of its condition `Succeeded`.
+        /// The message of the promotion's `Succeeded` condition.
         message: String,
     },
-    /// The promotion starts without approval.
+    /// The promotion cannot be approved, because it needs no approval.
     #[error("promotion {promotion} needs no approval: it starts by itself when it is its turn")]
     ApprovalNotRequired {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
     },
-    /// The promotion is already approved, by any client.
+    /// The promotion has already been approved, through this SDK or by another client.
     #[error("promotion {promotion} is already approved{}: it starts when it is its turn", granted(approval.as_ref()))]
     AlreadyApproved {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// Approver and time; `None` if the gate was opened without recording them.
+        /// Who approved the promotion, and when. `None` if a client set the `Approved` condition without recording
+        /// that.
         approval: Option<Approval>,
     },
-    /// The promotion is being executed, which cannot be aborted (P28).
+    /// The promotion is already in progress, so it can no longer be rejected.
     #[error("promotion {promotion} is being executed: it finishes, or times out at {deadline}")]
     InProgress {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// The time at which it is retired, provided that its Stage accepts the fence.
+        /// The time at which the promotion times out if it has not finished. The controller has to annotate the target
+        /// Stage first, so the timeout is delayed for as long as that write fails.
         deadline: Timestamp,
     },
     /// The promotion has not ended, so it cannot be retried.
     #[error("promotion {promotion} is still {state}: let it end, or reject it first")]
     StillLive {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// The state that the API shows.
+        /// The promotion's current state, such as `Waiting`.
         state: PromotionState,
     },
     /// The promotion has succeeded, so it cannot be retried.
     #[error("promotion {promotion} has succeeded: to bring its vector back later, promote that vector")]
     AlreadySucceeded {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
     },
-    /// The promotion belongs to an earlier config of the same name (P12).
+    /// The promotion belongs to a config that was deleted and has since been re-created with the same name.
     #[error("promotion {promotion} belongs to an earlier config of the name {}: promote its vector with the current one", config.name())]
     ForeignPromotion {
-        /// Key of the promotion.
+        /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
-        /// The config that has the name now.
+        /// The current config, which has the same name as the deleted one.
         config: Key<VectorPromotionConfig>,
     },
     /// The config is suspended.
     #[error("config {config} is suspended: resume it first")]
     Suspended {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
     },
-    /// The config has no number base yet (R12).
+    /// The config has no `status.sequence` yet, so a new promotion cannot be numbered. The promotion controller sets
+    /// that field when it first reconciles the config.
     #[error("config {config} has no sequence yet: the promotion controller sets it, check that it is running")]
     NotInitialised {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
     },
-    /// All sequences are used up.
+    /// The config has reached the highest possible sequence number, so no further promotion can be created.
     #[error("nothing can be created for config {config}: {why}")]
     Exhausted {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
-        /// The objects that hold the last sequence, and the remedy.
+        /// A message that names the objects which use the highest sequence number, and explains how to free it.
         why: String,
     },
-    /// The target's record of the config does not parse, so the last executed sequence is unknown (P54).
+    /// The config's entry in the target Stage's annotation `konfidence.cloud/promotions` does not parse, so the
+    /// sequence number of the last promotion to that Stage is unknown.
     #[error("nothing can be created for config {config}: {missing}")]
     RecordUnreadable {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
-        /// The location of the record.
+        /// The Stage and the entry of its annotation that does not parse.
         missing: Missing,
     },
-    /// The source does not parse, so the vector to overrule is unknown.
+    /// The config's source does not parse, so Konfidence cannot tell which source vector a manual promotion would have
+    /// to hold back.
     #[error("the source of config {config} cannot be read: {missing}")]
     SourceUnreadable {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
         /// The object that does not parse.
         missing: Missing,
     },
-    /// The config has no active hold.
+    /// The config is not on hold, so there is no hold to release.
     #[error("nothing is held by config {config}: {why}; drift is followed without a release")]
     NothingHeld {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
-        /// The reason why no hold is active.
+        /// A message that explains why the config is not on hold.
         why: String,
     },
-    /// The schema dropped a gating field of the config, so its value is unknown (P57).
+    /// The config's `spec.suspend` or `spec.requireApproval` was set, but the API server dropped the field because the
+    /// installed CRD lacked it. The field's value is therefore unknown.
     #[error("{field} of config {config} was set and is absent: install the CRDs of this release, and set it again")]
     FieldDropped {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
-        /// `spec.suspend` or `spec.requireApproval`.
+        /// The field that was dropped: `spec.suspend` or `spec.requireApproval`.
         field: &'static str,
     },
-    /// The API server accepted the write but pruned a field that its schema lacks. This is the only refusal after a
-    /// write, and its message says what remains of it. A created promotion is deleted again if the caller may delete
-    /// it; one that remains keeps its gate through its annotation.
+    /// The API server accepted the write, but dropped a field that the installed CRD lacks.
+    ///
+    /// This is the only refusal that follows a successful write, and its message states what was stored. A promotion
+    /// that was just created is deleted again if the caller has permission to delete it. If the promotion remains and
+    /// needs approval, an annotation keeps that requirement in force.
     #[error("the API server did not store {field} of {object}{}", remainder(object, field))]
     NotStored {
-        /// The object that was written; without its uid if it has been deleted again.
+        /// The object that was written. Its UID is empty if the object has been deleted again.
         object: ObjectRef,
-        /// Path of the first missing field.
+        /// The path of the first field that the API server dropped.
         field: String,
     },
-    /// An error of the store. A conflict means that the object changed during every attempt.
+    /// A request to the store failed. A conflict here means that every attempt to write failed because someone else had
+    /// just changed the object.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The config's annotation `require-source-active` is invalid (R70).
+    /// The config's annotation `konfidence.cloud/require-source-active`, which sets the soak time in the source Stage,
+    /// is invalid.
     #[error("nothing can be created for config {config}: {why}")]
     InvalidGate {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
-        /// What is wrong with the annotation, and the remedy.
+        /// A message that explains what is wrong with the annotation, and how to fix it.
         why: String,
     },
-    /// Konfidence assembles the template, and would replace a vector that is published by hand (A110).
+    /// A vector cannot be published to this template by hand, because Konfidence assembles the template's vectors
+    /// itself and would overwrite it.
     #[error(
         "template {template} is assembled by Konfidence: ask for a vector with `konfidence vector assemble`, or set its \
          annotation konfidence.cloud/mode to external"
     )]
     Assembled {
-        /// Key of the template.
+        /// The namespace and name of the template.
         template: Key<VectorTemplate>,
     },
-    /// The flow does not meet the caller's precondition.
+    /// The flow has changed since the caller read it, so the precondition that the caller passed no longer holds.
     #[error("config {config} has changed since you read it: look at it again before you decide")]
     Changed {
-        /// Key of the config.
+        /// The namespace and name of the config.
         config: Key<VectorPromotionConfig>,
     },
-    /// The Stage has no config, no earlier vector, or a suspended config.
+    /// The Stage cannot be rolled back, for example because no config promotes to it, its config is suspended, or it
+    /// has no earlier vector.
     #[error("{stage} cannot be rolled back: {why}")]
     #[non_exhaustive]
     CannotRollBack {
-        /// The Stage.
+        /// The Stage that was to be rolled back.
         stage: konfidence_types::TargetRef,
-        /// The cause and the remedy.
+        /// A message that explains why the rollback is not possible, and what to do instead.
         why: String,
     },
-    /// The Stage has this vector already, and its rollout was aborted.
+    /// The vector to promote is already the Stage's `spec.vector`, and its rollout was aborted. Retry the Stage's
+    /// rollout instead of promoting the vector again.
     #[error(
         "Stage {stage} has this vector already, and {abort}; to try it again, run `konfidence retry stage/{} -n {}`",
         stage.name(),
@@ -272,9 +287,9 @@ pub enum Refusal {
     )]
     #[non_exhaustive]
     Aborted {
-        /// Key of the Stage.
+        /// The namespace and name of the Stage.
         stage: Key<konfidence_types::Stage>,
-        /// The cause of the abort.
+        /// A message that states who aborted the rollout, and why.
         abort: String,
     },
 }

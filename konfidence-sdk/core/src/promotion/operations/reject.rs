@@ -16,18 +16,19 @@ use crate::promotion::objects::state::{Phase, conditions_of, needs_approval};
 use crate::store::{Key, ObjectRef};
 
 impl Reconciler<Promotions> {
-    /// Rejects a waiting, ready or blocked promotion and returns it. Writes `status.rejection`,
-    /// `Succeeded=False/PromotionRejected` and the state `Failed` in one conditional status write, then emits
-    /// `PromotionRejected`. `reason` is readable by all users and may be empty.
+    /// Rejects a waiting, ready or blocked promotion and returns the updated object. One conditional status write sets
+    /// `status.rejection`, the condition `Succeeded=False/PromotionRejected` and the state `Failed`. Then a
+    /// `PromotionRejected` event is emitted. `reason` may be empty, and everyone who can read the promotion can read
+    /// it.
     ///
-    /// While the rejected promotion is its config's newest for that target, drift does not promote the same vector
-    /// again; [`retry`](Self::retry) does.
+    /// As long as the rejected promotion is its config's newest one for that target, the controller does not promote
+    /// the same vector again. Use [`retry`](Self::retry) to promote it after all.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// A [`Refusal`] if `rejecter` is blank, or if the promotion does not exist, is in progress, has ended or is being
-    /// deleted.
+    /// Returns a [`Refusal`] if `rejecter` is blank, or if the promotion does not exist, is in progress, has ended or
+    /// is being deleted.
     pub async fn reject(
         &self,
         key: &Key<VectorPromotion>,

@@ -12,13 +12,14 @@ use crate::promotion::{Promotions, Snapshot};
 use crate::store::{Key, Patch, Version};
 
 impl Reconciler<Promotions> {
-    /// Ends the hold of a config, so that it follows its source again, and returns the config. Writes
-    /// `konfidence.cloud/released: <uids of the holding promotions>` on it.
+    /// Ends the hold that a manual promotion or a rollback put on a config, so that the source's vector is promoted
+    /// again. Writes the UIDs of the promotions that created the hold to the config's annotation
+    /// `konfidence.cloud/released`, and returns the updated config.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// A [`Refusal`] if `by` is blank, the config does not exist, or nothing is held.
+    /// Returns a [`Refusal`] if `by` is blank, or if the config does not exist or is not on hold.
     pub async fn release(
         &self,
         config: &Key<VectorPromotionConfig>,
@@ -27,10 +28,11 @@ impl Reconciler<Promotions> {
         self.release_if(config, by, &|_| true).await
     }
 
-    /// Releases as [`release`](Self::release) does, if `is_unchanged` accepts what is read before each attempt to write.
+    /// Ends a config's hold like [`release`](Self::release), but only if the precondition `is_unchanged` returns
+    /// `true`. The precondition is called with freshly read objects before each attempt to write.
     ///
     /// # Errors
-    /// Those of `release`, and [`Refusal::Changed`].
+    /// Returns the same errors as `release`, and [`Refusal::Changed`] if `is_unchanged` returns `false`.
     pub async fn release_if(
         &self,
         config: &Key<VectorPromotionConfig>,

@@ -28,12 +28,14 @@ const CONCURRENT: usize = 8;
 type Flows = BTreeMap<SourceRef, Vec<FlowOverview>>;
 
 impl Reconciler<Promotions> {
-    /// Returns the overview of the project in the namespace `project`. Writes nothing.
+    /// Returns an overview of `project`: which vector is in each Stage, and what each promotion is waiting for. Writes
+    /// nothing.
     ///
-    /// It is composed of many reads, so while vectors move it need not show one moment.
+    /// The overview is built from many separate reads, so it may be inconsistent while promotions are running.
     ///
     /// # Errors
-    /// Any error of the store's reads. A Landscape that the caller may not read is a problem of the result instead.
+    /// Returns a [`StoreError`] if a read fails. A Landscape whose Stages the caller is not allowed to read is not an
+    /// error: it is reported in [`Overview::problems`].
     pub async fn overview(&self, project: &str) -> Result<Overview, StoreError> {
         let read = self.read_project(project).await?;
         let mut flows = Flows::new();

@@ -11,55 +11,59 @@ use crate::promotion::objects::overrule::Overrule;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::Snapshot;
 
-/// The state of a flow: the first of these that fits.
+/// The overall state of a flow. If several variants apply, the flow has the one that is listed first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
 #[non_exhaustive]
 pub enum FlowState {
-    /// The config reports `Ready=False`, or its source, its target or a promotion cannot be read.
+    /// The config reports `Ready=False`, or its source, its target or one of its promotions cannot be read.
     NotReady,
-    /// A promotion is blocked.
+    /// A promotion cannot start because its target Stage cannot be found or read.
     Blocked,
     /// A promotion is in progress.
     InProgress,
     /// The config is suspended.
     Suspended,
-    /// The newest promotion failed without being rejected, and the vectors differ.
+    /// The newest promotion failed for a reason other than a rejection, and the target does not have the source's
+    /// vector.
     Failed,
-    /// A candidate waits at a gate.
+    /// A promotion is waiting for an approval or for another gate.
     Waiting,
-    /// A manual promotion overrules the source.
+    /// The flow is on hold: a manual promotion or a rollback chose a vector other than the source's, so the source's
+    /// current vector is not promoted.
     Held,
-    /// A candidate may start.
+    /// A promotion has passed all gates and can start.
     Ready,
     /// The source has no vector.
     Idle,
     /// The target has the source's vector.
     InSync,
-    /// The vectors differ, and no promotion is under way.
+    /// The source and the target have different vectors, and no promotion is under way.
     Differs,
 }
 
-/// What a list shows of a config and its promotions.
+/// A short summary of a config and its promotions, meant for one row in a list of flows.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct FlowSummary {
-    /// Its state.
+    /// The overall state of the flow.
     pub state: FlowState,
-    /// The vector of the source, if that resolves and has one.
+    /// The source's current vector. `None` if the source cannot be found or read, or has no vector.
     pub source_vector: Option<String>,
-    /// The vector of the target, if that resolves and has one.
+    /// The target Stage's `spec.vector`. `None` if the Stage cannot be found or read, or has no vector.
     pub target_vector: Option<String>,
-    /// The promotions that have neither started nor ended, highest sequence first. The start of one supersedes all that
-    /// follow it here.
+    /// The promotions that have neither started nor ended, highest sequence number first. When one of them starts, it
+    /// supersedes all that come after it in this list.
     pub candidates: Vec<Arc<VectorPromotion>>,
     /// The number of candidates that wait for approval.
     pub waiting: usize,
-    /// The name of the promotion that holds the flow, and what it overrules.
+    /// If the flow is on hold, the name of the promotion that created the hold, and which source vector is held back by
+    /// whom.
     pub hold: Option<(String, Overrule)>,
 }
 
 impl FlowSummary {
-    /// Summarizes a snapshot that [`load`](crate::promotion::load) has read. Returns `None` if it has no config.
+    /// Summarizes the flow in a snapshot that [`load`](crate::promotion::load) has read. Returns `None` if the config
+    /// is missing or unreadable.
     pub fn of(snapshot: &Snapshot) -> Option<Self> {
         let config = snapshot.config.found()?;
         let mut members: Vec<_> = snapshot.members().map(Member::new).collect();
@@ -102,7 +106,7 @@ impl FlowSummary {
         })
     }
 
-    /// Returns the names of the candidates that the start of the candidate at `index` would supersede.
+    /// Returns the names of the promotions that would be superseded if `candidates[index]` started.
     pub fn would_supersede(&self, index: usize) -> Vec<String> {
         self.candidates.iter().skip(index + 1).map(|lower| lower.name_any()).collect()
     }

@@ -10,21 +10,21 @@ use crate::promotion::objects::dropped_fields::{SUSPEND, dropped_gates};
 use crate::store::Key;
 
 impl Reconciler<Promotions> {
-    /// Suspends a config: nothing is created or started until it is resumed, and a promotion in progress finishes.
-    /// Idempotent.
+    /// Suspends a config, so that none of its promotions is created or started until it is resumed. A promotion that is
+    /// already in progress finishes. The call is idempotent.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// A [`Refusal`] if the config does not exist.
+    /// Returns a [`Refusal`] if the config does not exist.
     pub async fn suspend(&self, config: &Key<VectorPromotionConfig>) -> Result<Edited<VectorPromotionConfig>, Refusal> {
         self.set_suspended(config, true).await
     }
 
-    /// Resumes a config by removing `spec.suspend`. Idempotent.
+    /// Resumes a suspended config by removing `spec.suspend`. The call is idempotent.
     ///
     /// # Errors
-    /// A [`Refusal`] if the config does not exist.
+    /// Returns a [`Refusal`] if the config does not exist.
     pub async fn resume(&self, config: &Key<VectorPromotionConfig>) -> Result<Edited<VectorPromotionConfig>, Refusal> {
         self.set_suspended(config, false).await
     }

@@ -17,8 +17,11 @@ use crate::store::{Key, Query};
 /// Maximum length of a version alone, that of a tag in a registry.
 const MAX_VERSION: usize = 128;
 
-/// Splits a vector into its component, with the repository, and its version, with the digest if it has one. Returns
-/// `None` for a vector without either: to the rules a vector is any text.
+/// Splits a vector into its component and its version. The component includes the repository, and the version includes
+/// the digest if there is one.
+///
+/// Returns `None` if the vector has neither a version nor a digest. Such a vector is still valid, because the promotion
+/// controller treats vectors as opaque text.
 ///
 /// ```
 /// use konfidence_sdk::promotion::split_vector;
@@ -31,8 +34,10 @@ pub fn split_vector(vector: &str) -> Option<(&str, &str)> {
     crate::internal::versions::split_vector(vector)
 }
 
-/// Returns whether `text` is a version alone: up to 128 letters, digits and `._+-`, of which one is a digit. Without
-/// the digit, the name of a template or a stage in the wrong place would pass for a version.
+/// Returns whether `text` is a bare version such as `1.2.0`, rather than a full vector.
+///
+/// A bare version consists of up to 128 letters, digits and the characters `._+-`, and contains at least one digit. The
+/// digit is required so that the name of a template or a stage, given by mistake, is not taken for a version.
 ///
 /// ```
 /// use konfidence_sdk::promotion::is_version;
@@ -44,27 +49,29 @@ pub fn is_version(text: &str) -> bool {
     text.len() <= MAX_VERSION && text.bytes().all(is_legal) && text.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-/// The vector that a user means.
+/// The full vector that a user's input refers to. The input can be a vector or a bare version such as `1.2.0`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolvedVector {
-    /// The whole vector.
+    /// The full vector, including its repository and component.
     pub vector: String,
-    /// Whether a template, a Stage or a promotion of the project names it, as far as the caller may read them. If none
-    /// does, it may be mistyped: no registry is asked.
+    /// Whether the vector appears in any template, Stage or promotion of the project that the caller may read. If it
+    /// does not, the user may have mistyped it. Konfidence does not check whether the vector exists in a registry.
     pub is_known: bool,
 }
 
 impl Reconciler<Promotions> {
-    /// Returns the vector that `text` stands for when it is [promoted](Self::promote) with `config`. Writes nothing.
+    /// Expands the user input `text` to the full vector to pass to [`promote`](Self::promote) for `config`. Writes
+    /// nothing.
     ///
-    /// A vector stands for itself. A [version alone](is_version) is completed with the component that the flow
-    /// carries: that of the config's target, of its sources up to the template, and of its promotions that have
-    /// succeeded. If these differ, as after a move to another registry, the project must name the version for exactly
-    /// one of them. The vectors of the project's other applications are never chosen.
+    /// A full vector is returned unchanged. A [bare version](is_version) such as `1.2.0` is prefixed with the flow's
+    /// component. That component is taken from the config's target, from its chain of sources up to the template, and
+    /// from its successful promotions. If those have different components, as after a move to another registry, the
+    /// version must already appear in the project with exactly one of them. A vector of another application in the
+    /// project is never chosen.
     ///
     /// # Errors
-    /// A [`Refusal`] if the config does not exist, or if a version alone stands for no vector or for several.
+    /// Returns a [`Refusal`] if the config does not exist, or if a bare version matches no vector or several vectors.
     pub async fn resolve_vector(
         &self,
         config: &Key<VectorPromotionConfig>,

@@ -30,8 +30,11 @@ pub(crate) const MAX_VECTORS: usize = 256;
 /// Maximum total size of the vectors, in bytes; the oldest of the largest source are evicted.
 const MAX_BYTES: usize = 32 * 1024 * 1024;
 
-/// The vectors observed on each source, oldest first. Clones share their contents. In a process without watches, such
-/// as a command line, it stays empty and only current vectors are known.
+/// An in-memory queue of the vectors that watches have seen on each source, oldest first.
+///
+/// It lets a config that requires approval create a promotion for every vector, even if the source changes several
+/// times between two reconciles. Clones share their contents. In a process without watches, such as the CLI, the queue
+/// stays empty and only each source's current vector is known.
 #[derive(Clone, Debug, Default)]
 pub struct Inbox {
     contents: Arc<Mutex<Contents>>,
@@ -109,7 +112,8 @@ pub(crate) struct Candidates {
 }
 
 impl Inbox {
-    /// Records a created or changed config: whether it requires approval, and its source.
+    /// Tells the inbox that a config was created or changed. The inbox queues the vectors of the config's source only
+    /// if the config requires approval.
     pub fn saw_config(&self, config: &VectorPromotionConfig) {
         let mut contents = self.contents();
         let (key, version) = (Key::of(config), version_of(config));
@@ -142,7 +146,8 @@ impl Inbox {
         }
     }
 
-    /// Records which namespace a Landscape manages.
+    /// Tells the inbox which namespace a Landscape manages, so that it can match the Stages there to the configs that
+    /// use them as their source.
     pub fn saw_landscape(&self, landscape: &Landscape) {
         let mut contents = self.contents();
         let (key, version) = (Key::of(landscape), version_of(landscape));
@@ -166,12 +171,12 @@ impl Inbox {
         }
     }
 
-    /// Records the vector of a template.
+    /// Tells the inbox the latest vector of a template. Call this for every change that a watch reports.
     pub fn saw_template(&self, template: &Arc<VectorTemplate>) {
         self.contents().saw(SourceKey::Template(Key::of(&**template)), SourceView::of_template(template));
     }
 
-    /// Records the vector of a Stage.
+    /// Tells the inbox the current `spec.vector` of a Stage. Call this for every change that a watch reports.
     pub fn saw_stage(&self, stage: &Arc<Stage>) {
         self.contents().saw(SourceKey::Stage(Key::of(&**stage)), SourceView::of_stage(stage));
     }
@@ -184,8 +189,9 @@ impl Inbox {
         }
     }
 
-    /// Discards the vectors that the previous leader was responsible for. Current and future vectors are candidates,
-    /// however soon they are replaced (P8).
+    /// Discards the queued vectors when this process becomes the leader, because the previous leader was responsible
+    /// for them. Each source's current vector and all later vectors still become candidates, however soon they are
+    /// replaced.
     pub fn take_over(&self) {
         let mut contents = self.contents();
         let sources: Vec<_> = contents.sources.keys().cloned().collect();

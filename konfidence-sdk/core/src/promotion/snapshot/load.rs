@@ -18,10 +18,11 @@ use crate::promotion::objects::source_gate::awaits_source;
 use crate::promotion::objects::state::Phase;
 use crate::store::{Key, Query, StoreError};
 
-/// Reads the snapshot of `key`, possibly from a cache.
+/// Reads the config `key`, its promotions, and the objects that they refer to. The reads may be served from a cache.
 ///
 /// # Errors
-/// Any [`StoreError`] of the reads. An object that does not parse is part of the snapshot.
+/// Returns a [`StoreError`] if a read fails. An object that does not parse is not an error: the snapshot lists it as
+/// unreadable.
 pub async fn load<S: PromotionStore + ?Sized>(
     store: &S,
     inbox: &Inbox,

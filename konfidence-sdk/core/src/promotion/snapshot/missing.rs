@@ -9,20 +9,21 @@ use crate::store::{Key, ObjectRef, Unreadable};
 /// Maximum length of an object's name, in bytes.
 const MAX_NAME: usize = 253;
 
-/// The reason why a source or target does not resolve. An object that is being deleted counts as absent.
+/// The reason why the source or target of a config cannot be found or read. An object that is being deleted counts as
+/// missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Missing {
-    /// The project's namespace has no Landscape of that name.
+    /// The Landscape does not exist in the project's namespace.
     Landscape(Key<Landscape>),
-    /// The Landscape has no managed namespace yet.
+    /// The Landscape's `status.namespace` does not yet name the namespace for its Stages.
     ManagedNamespace(Key<Landscape>),
-    /// The labels of the Landscape's recorded namespace do not name the Landscape. Any writer of the status can record
-    /// any name (P1).
+    /// The namespace in the Landscape's `status.namespace` is not labelled as belonging to that Landscape. The name
+    /// alone is not trusted, because anyone who can write the status could point it at another project's namespace.
     ForeignNamespace {
-        /// The Landscape that the reference names.
+        /// The Landscape that the source or target refers to.
         landscape: Key<Landscape>,
-        /// The value of its `status.namespace`.
+        /// The namespace that the Landscape's `status.namespace` names.
         namespace: String,
     },
     /// The target Stage does not exist.
@@ -31,16 +32,17 @@ pub enum Missing {
     SourceTemplate(Key<VectorTemplate>),
     /// The source Stage does not exist.
     SourceStage(Key<Stage>),
-    /// The target Stage exists, but its record of this config does not parse (P54).
+    /// The target Stage exists, but this config's entry in the Stage's annotation `konfidence.cloud/promotions` does
+    /// not parse.
     Record {
-        /// The Stage that carries the record.
+        /// The Stage whose annotation does not parse.
         stage: Key<Stage>,
-        /// Name of the config.
+        /// The name of the config whose entry does not parse.
         config: String,
     },
-    /// The object exists but does not parse. Decisions wait until it does.
+    /// The referenced object exists but does not parse. The controller waits until it is corrected.
     Unreadable(ObjectRef),
-    /// The object is outside of the namespaces that the controller is confined to (P62).
+    /// The referenced object is outside the namespaces to which `--namespaces` restricts the controller.
     OutOfScope(ObjectRef),
 }
 
@@ -61,7 +63,7 @@ impl Missing {
         }
     }
 
-    /// Returns the reason of `Ready=False`.
+    /// Returns the reason that the config's `Ready=False` condition reports for this problem.
     pub fn reason(&self) -> ReadyReason {
         match self {
             Self::Landscape(_) => ReadyReason::LandscapeNotFound,

@@ -37,35 +37,41 @@ use crate::kernel::{CheckResult, Facts, RefusedWrites, Seen};
 use crate::naming;
 use crate::store::{Key, Unreadable};
 
-/// The objects that one decision on a config reads.
+/// The objects that the controller reads to decide what to do next for one config.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Snapshot {
-    /// The unit of serialization: namespace and name of the config, whether or not it exists.
+    /// The namespace and name of the config that is being reconciled. The config itself may not exist.
     pub key: Key<VectorPromotionConfig>,
-    /// The result of reading `key`.
+    /// The config, or the fact that it is missing or unreadable.
     pub config: Seen<VectorPromotionConfig>,
-    /// Every promotion that names the config, in one prefix of their history (R1); members or not.
+    /// Every promotion that refers to the config by name, all from one consistent list. This includes promotions owned
+    /// by an earlier config of the same name; [`members`](Self::members) leaves those out.
     pub promotions: Vec<Arc<VectorPromotion>>,
-    /// Promotions that name the config and do not parse.
+    /// The promotions that refer to the config by name but do not parse.
     pub unreadable: Vec<Unreadable>,
-    /// The configs that feed the config's source automatically, directly or through others (P60).
+    /// The configs that promote into this config's source without approval, directly or through other Stages. They are
+    /// read to detect a cycle of automatic promotions.
     pub feeders: Vec<Arc<VectorPromotionConfig>>,
-    /// Landscapes that the config or a live promotion refers to, by name; all in the config's namespace (P1).
+    /// The Landscapes that the config or an unfinished promotion refers to, by name. All are in the config's namespace.
     pub landscapes: BTreeMap<String, Seen<Landscape>>,
-    /// The namespaces in those Landscapes' `status.namespace`, by name. While a target is new, also that of the project (G3).
+    /// The namespaces that the referenced Landscapes name in `status.namespace`, by name. Before the first promotion to
+    /// a Stage, the project's own namespace is included too, because it shows whether a policy applies to that Stage.
     pub namespaces: BTreeMap<String, Seen<Namespace>>,
-    /// The template that is the config's source, if its source is one.
+    /// The config's source, if that source is a template.
     pub template: Seen<VectorTemplate>,
-    /// Stages that the config or a live promotion refers to.
+    /// The Stages that the config or an unfinished promotion refers to.
     pub stages: BTreeMap<Key<Stage>, Seen<Stage>>,
-    /// The source's observed vectors after that of the newest member and before the current one, oldest first (P8).
+    /// The vectors that the source had only briefly and that have no promotion yet, oldest first. They were seen after
+    /// the config's newest promotion was created, and before the source's current vector.
     pub inbox: Vec<SourceView>,
-    /// Whether the inbox evicted vectors before the config consumed them (P8).
+    /// Whether the [`Inbox`](crate::promotion::Inbox) overflowed and dropped source vectors before the config had
+    /// created promotions for them.
     pub candidates_were_lost: bool,
-    /// Whether a promotion holds the name of the next sequence, whichever config it names (R10).
+    /// Whether the name that the config's next promotion would get is already taken, by a promotion of any config.
     pub next_name_is_taken: bool,
-    /// The highest sequence of any promotion of the config's name, once [`Check::Initialise`] has read it (R12).
+    /// The highest sequence number among all promotions that refer to the config by name. `None` until
+    /// [`Check::Initialise`] has read it from the API server.
     pub highest: Option<i64>,
     pub(crate) records: RecordMemo,
     /// The targets of the project's policies, if a promotion to a new Stage is due that nothing else guards (G3).
@@ -73,7 +79,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Creates a snapshot without objects.
+    /// Creates a snapshot for the config `key` that contains no objects, not even the config.
     pub fn empty(key: Key<VectorPromotionConfig>) -> Self {
         Self {
             key,
@@ -94,19 +100,22 @@ impl Snapshot {
         }
     }
 
-    /// Returns the facts of a decision at `now` without checks, failures or memory.
+    /// Returns the input for a decision on this snapshot at the time `now`. The input has no results of reads that
+    /// bypass the cache, no failed writes, and nothing remembered from earlier reconciles.
     pub fn facts(&self, now: Timestamp) -> Facts<'_, Promotions> {
         static MEMORY: Memory = Memory { refused: RefusedWrites::new(), failing: None };
         static CHECKS: BTreeMap<Check, CheckResult> = BTreeMap::new();
         Facts { key: &self.key, snapshot: self, memory: &MEMORY, checks: &CHECKS, failures: &[], now }
     }
 
-    /// Returns the uid of the config, even if it is being deleted.
+    /// Returns the UID of the config, even if the config is being deleted. Returns `None` if the config is missing or
+    /// unreadable.
     pub fn owner(&self) -> Option<&str> {
         self.config.found().and_then(|config| config.metadata.uid.as_deref())
     }
 
-    /// Returns the members: the promotions that the config's uid owns, and those without a controller owner (R2).
+    /// Returns the promotions that belong to the config: those whose controller owner reference has the config's UID,
+    /// and those that have no controller owner, such as promotions created by hand.
     pub fn members(&self) -> impl Iterator<Item = &Arc<VectorPromotion>> {
         self.promotions.iter().filter(|promotion| match controller_uid(promotion) {
             None => true,
@@ -114,7 +123,8 @@ impl Snapshot {
         })
     }
 
-    /// Returns the namespace that a Landscape has recorded, if that namespace's labels confirm it (P1).
+    /// Returns the namespace that contains the Stages of `landscape`. The name comes from the Landscape's
+    /// `status.namespace`, and is accepted only if that namespace is labelled as belonging to the Landscape.
     pub fn managed_namespace(&self, landscape: &str) -> Result<&str, Missing> {
         let key = || Key::new(self.key.namespace(), landscape);
         let present = match self.landscapes.get(landscape) {
@@ -128,12 +138,12 @@ impl Snapshot {
         Ok(namespace)
     }
 
-    /// Resolves `target` to the key of a Stage, which need not exist.
+    /// Returns the namespace and name of the Stage that `target` refers to. The Stage does not have to exist.
     pub fn target_key(&self, target: &TargetRef) -> Result<Key<Stage>, Missing> {
         Ok(Key::new(self.managed_namespace(&target.landscape)?, &target.name))
     }
 
-    /// Resolves `target` to a Stage.
+    /// Returns the Stage that `target` refers to, or the reason why it cannot be found or read.
     pub fn target_stage(&self, target: &TargetRef) -> Result<&Arc<Stage>, Missing> {
         let key = self.target_key(target)?;
         match self.stages.get(&key) {
@@ -159,7 +169,7 @@ impl Snapshot {
             .ok_or_else(|| Missing::Landscape(Key::new(self.key.namespace(), "")))
     }
 
-    /// Resolves `source` to its current vector and version.
+    /// Returns the current vector, UID and `resourceVersion` of the template or Stage that `source` refers to.
     pub fn source(&self, source: &SourceRef) -> Result<SourceView, Missing> {
         match self.source_key(source)? {
             SourceKey::Template(key) => match &self.template {
@@ -184,16 +194,19 @@ impl Snapshot {
         self.records.get(stage, self.key.name()).is_unreadable
     }
 
-    /// Returns the record of this config's name on `stage`, for any owner (R8).
+    /// Returns the last promotion that a config of this name made to `stage`, according to the Stage's annotation
+    /// `konfidence.cloud/promotions`. The config's UID does not have to match.
     ///
-    /// A restore from a backup assigns new uids and drops the status, so an executed promotion looks pending again.
-    /// Only the record then shows what was executed, and its sequence must never decrease (R5).
+    /// The UID is ignored because a restore from a backup assigns new UIDs and drops each status, so that a finished
+    /// promotion looks pending again. Only the Stage's annotation then shows which promotions have run, and the
+    /// sequence number there must never decrease.
     pub fn record_on(&self, stage: &Stage) -> Option<Record> {
         ablate!(ForeignRecordIsNone => return ablation::own_record(self, stage));
         self.records.get(stage, self.key.name()).into_owned().record
     }
 
-    /// Returns the highest sequence in use by the members, the config's status and the target's record (R10).
+    /// Returns the highest sequence number that the config has used, according to its promotions, its
+    /// `status.sequence`, and the annotation in which the target Stage stores its last promotion.
     pub fn highest_sequence(&self) -> i64 {
         ablate!(HandMadeHoldNoNumber => return ablation::highest_owned(self));
         let config = self.config.found();
@@ -222,7 +235,8 @@ impl Snapshot {
     }
 }
 
-/// Returns the uid of the controller owner, if there is one.
+/// Returns the UID in the promotion's controller owner reference, which normally points to its config. Returns `None`
+/// if the promotion has no such reference.
 pub fn controller_uid(promotion: &VectorPromotion) -> Option<&str> {
     promotion.owner_references().iter().find(|owner| owner.controller == Some(true)).map(|owner| owner.uid.as_str())
 }

@@ -26,8 +26,10 @@ impl fmt::Debug for PolicyStore {
 }
 
 impl Promotions {
-    /// Makes this domain and its clones list a project's policies in `store` before the first promotion to a Stage. Call it once
-    /// wherever policies are used: a Stage is then closed from its creation by every policy that exists by then (G3).
+    /// Makes the controller list a project's policies from `store` before the first promotion to a Stage.
+    ///
+    /// Call this once in every program that uses policies; it also applies to clones of `self`. Existing policies then
+    /// gate a new Stage from the moment it is created, even before the policy controller has seen that Stage.
     pub fn await_policies(&self, store: impl ObjectStore<StagePolicy> + 'static) {
         _ = self.inbox.policies.0.set(Box::new(store));
     }

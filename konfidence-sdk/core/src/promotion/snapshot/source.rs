@@ -27,12 +27,12 @@ impl fmt::Display for SourceKey {
     }
 }
 
-/// A source as it was read.
+/// The state of a config's source, which is a template or a Stage, at the time it was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceView {
-    /// Uid and resourceVersion of the source.
+    /// The UID and `resourceVersion` of the source.
     pub version: Version,
-    /// The vector at that version; empty if there is none yet.
+    /// The vector that the source had when it was read. It is empty if the source had no vector yet.
     pub vector: String,
 }
 

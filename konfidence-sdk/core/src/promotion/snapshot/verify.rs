@@ -20,26 +20,33 @@ use crate::store::{Key, Query, StoreError, Unreadable};
 
 type Read<'a> = Reader<'a, dyn PromotionStore>;
 
-/// A part of the snapshot that a decision does not rely on without a live read.
+/// A read from the API server that the controller makes before it acts, when the cached data may be out of date.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Check {
-    /// The config's uid, because a promotion or a record under its name has another owner (R2).
+    /// Reads the config's UID, because a promotion or the target Stage refers to a config with the same name but
+    /// another UID.
     Owner,
-    /// The highest sequence of any promotion of the config's name, because the config has no number base (R12).
+    /// Reads the highest sequence number among the promotions that refer to the config by name, because the config has
+    /// no `status.sequence` yet.
     Initialise,
-    /// The config, because its view is older than the one that the newest member was created under (R13).
+    /// Reads the config, because the cached copy is older than the one from which its newest promotion was created.
     Config,
-    /// The source, because its view is older than the one that the newest member was created for (R13).
+    /// Reads the config's source, because the cached copy is older than the one from which the newest promotion was
+    /// created.
     Source,
-    /// Config, source, target, their Landscapes and the promotions, because their views are inconsistent and a creation
-    /// is due (R11).
+    /// Reads the config, its source and target, their Landscapes, and its promotions, because a promotion is about to
+    /// be created and the cached copies are inconsistent with each other.
     Creation,
-    /// As [`Creation`](Self::Creation) without the promotions, because the target only lacks its record (R11).
+    /// Reads the config, its source and target, and their Landscapes before a promotion is created, because the cached
+    /// target Stage lacks the annotation about its last promotion. Unlike [`Creation`](Self::Creation), this does not
+    /// list the promotions.
     Unrecorded,
-    /// The absence of the Stage of a promotion that is past its deadline (R7).
+    /// Confirms that the target Stage of a promotion really does not exist, before that promotion is marked as timed
+    /// out.
     Gone(Key<Stage>),
-    /// The active vector and `Ready` of a source Stage, because a soak on it has ended (R70).
+    /// Reads the active vector and the `Ready` condition of a source Stage, to confirm that a soak there has really
+    /// completed.
     Serving(Key<Stage>),
 }
 
