@@ -16,7 +16,7 @@ use crate::{logins, name};
 const TOKEN: &str = "KONFIDENCE_ID_TOKEN";
 const CREDENTIALS: &str = "client.authentication.k8s.io/v1";
 
-/// Log a CI job in to a cluster with the job's OpenID token
+/// Authenticate a CI job to a cluster with the job's OpenID Connect token
 #[derive(Args)]
 pub(crate) struct Ci {
     #[command(subcommand)]

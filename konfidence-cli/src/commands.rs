@@ -25,21 +25,21 @@ const LOGGED: &str = "warn,kube_client=off";
 
 const EXIT_CODES: &str = "\
 Exit codes:
-  0    done
-  1    any other error
+  0    success
+  1    an error that has no code of its own
   2    the command line is wrong
-  3    refused: by the rules, by the server, or by a check of signatures
+  3    refused by Konfidence's rules, by the API server, or by a signature check
   4    the object does not exist
-  5    timed out waiting
-  6    the promotion, rollout, deployment or upgrade run that was waited for ended without success
-  141  the output was closed
+  5    the command timed out while waiting
+  6    the promotion, rollout, deployment or upgrade run that the command waited for did not succeed
+  141  standard output was closed early, as by `| head`
 
-The options that choose the cluster, the namespace and the user, such as -n and --context, may also come before the command.
-In a folder with konfidence.yaml, its project is the default of -n.
+Options that choose the cluster, namespace or user, such as -n and --context, may also come before the command.
+If the current folder contains a konfidence.yaml, -n defaults to the project in that file.
 
-Named kubectl-konfidence and found in $PATH, this program is the kubectl plugin `kubectl konfidence`.";
+To use this program as the kubectl plugin `kubectl konfidence`, put it in $PATH as kubectl-konfidence.";
 
-/// Releases your application from stage to stage, behind checks and approvals, with automatic rollback
+/// Promotes your apps from stage to stage, with gates, checks and automatic rollback
 #[derive(Parser)]
 #[command(name = "konfidence", version, after_help = EXIT_CODES)]
 pub(crate) struct Cli {
@@ -83,21 +83,28 @@ enum Command {
     Override(policy::Override),
     Report(policy::Report),
     Lift(policy::Lift),
-    /// Let a config follow its source again, after a manual promotion
+    /// Let a flow follow its source again after a rollback or a manual promotion has held it
     Release(configs::ConfigArgs),
-    /// Stop the promotions of a config, or the assembly of a template; what is in progress finishes
+    /// Stop a flow from starting promotions, or a template from assembling vectors
     ///
-    /// With stage/NAME it suspends drift correction, so that changes by hand stay until the next release.
+    /// Work that is already in progress finishes.
     ///
-    /// With plan/NAME or run/NAME this is `konfidence upgrade suspend`.
+    /// For a pushed application, `suspend stage/NAME` turns off drift correction, so that manual changes in the cluster
+    /// stay until the next release.
+    ///
+    /// With plan/NAME or run/NAME, this command is the same as `konfidence upgrade suspend`.
     Suspend(configs::SuspensionArgs),
-    /// Continue a suspended config or template
+    /// Resume a suspended flow or template, or allow a git commit that waits for your confirmation
     ///
-    /// With stage/NAME it ends a suspension, and applies the stage's vector again, which undoes changes by hand.
+    /// For promotion through git, `resume APP --to STAGE` resumes the app's promotions to that stage if they are
+    /// suspended. If they are not, it allows a commit that Konfidence has held back because the commit could lose data
+    /// or overwrite someone's change, such as the revert of a database version. `konfidence status` tells you when this
+    /// is needed.
     ///
-    /// With APP --to STAGE it continues the app's promotions if those are suspended, and otherwise a revert that waits for you.
+    /// For a pushed application, `resume stage/NAME` ends the suspension of drift correction and applies the stage's
+    /// vector again, which undoes manual changes in the cluster.
     ///
-    /// With plan/NAME or run/NAME this is `konfidence upgrade resume`.
+    /// With plan/NAME or run/NAME, this command is the same as `konfidence upgrade resume`.
     Resume(configs::SuspensionArgs),
     Vector(vector::Vector),
     Upgrade(upgrade::Upgrade),

@@ -20,7 +20,7 @@ const FILES_TOO: &str = ":0";
 /// Last line of the output for kubectl's completion (cobra): the shell completes no file names.
 const NO_FILES: &str = ":4";
 
-/// Print the completion script of a shell, or that of the kubectl plugin
+/// Print the completion script for a shell or for the kubectl plugin
 #[derive(Args)]
 pub(crate) struct Completion {
     /// The shell; `kubectl` for the executable kubectl_complete-konfidence

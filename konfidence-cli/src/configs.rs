@@ -30,7 +30,7 @@ pub(crate) struct ConfigArgs {
 /// Arguments of `suspend` and `resume`.
 #[derive(Args)]
 pub(crate) struct SuspensionArgs {
-    /// The config, template/NAME, or stage/NAME
+    /// What to suspend or resume: an app (with --to), a flow by its name, template/NAME, or stage/NAME
     #[arg(value_name = "CONFIG", value_parser = suspendable)]
     config: Subject,
 

@@ -24,11 +24,13 @@ enum Address {
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
 pub(crate) struct ConsoleArgs {
-    /// Loopback address of the web console, or off [default: 127.0.0.1:7410, or a free port if that is taken]
+    /// The loopback address on which the web console listens, or `off` for no console [default: 127.0.0.1:7410, or a
+    /// free port if that port is in use]
     #[arg(long = "console", value_name = "ADDR", value_parser = address)]
     address: Option<Address>,
 
-    /// The user whom the console records for actions [default: that of the operating system]
+    /// The user name that is recorded for approvals and other actions in the web console [default: your user name in
+    /// the operating system]
     #[arg(long = "console-user", value_name = "NAME", value_parser = name::text)]
     user: Option<String>,
 

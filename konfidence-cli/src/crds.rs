@@ -6,7 +6,7 @@ use konfidence_types::crds;
 use crate::failure::Failure;
 use crate::format::{data, yaml};
 
-/// Print the CRDs
+/// Print Konfidence's CRDs as YAML
 #[derive(Args)]
 pub(crate) struct Crds {
     /// Also those of promotion pipelines, which replace Kokumi's if that is installed

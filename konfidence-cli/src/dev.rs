@@ -20,7 +20,7 @@ use crate::git::apps::trial::Trial;
 use crate::simulate::Simulators;
 use crate::{kubeconfig, manifest, name, pipeline};
 
-/// Serve the Kubernetes API with the controllers, until SIGINT or SIGTERM
+/// Run a local Kubernetes API server with Konfidence's controllers, until you stop it
 ///
 /// Prints `ready: http://ADDR` once requests are accepted, the CRDs are served, the manifests are applied and
 /// the controllers run, and then `console: http://ADDR`. There is no authentication: every client that reaches an

@@ -24,7 +24,7 @@ fn hide_if_irrelevant(flag: Arg) -> Arg {
     if is_theirs && !RELEVANT.contains(&flag.get_id().as_str()) { flag.hide(true) } else { flag }
 }
 
-/// Show the state of an object of any kind, what it waits for, and what happens next
+/// Show the state of any Konfidence object, what it is waiting for, and what happens next
 #[derive(Args)]
 #[command(mut_args = hide_if_irrelevant)]
 pub(crate) struct Explain {

@@ -18,7 +18,7 @@ use crate::name;
 use source::{Item, Listing, Source};
 use table::Table;
 
-/// Show promotions, configs, stages, templates, landscapes, or upgrade plans and runs
+/// List promotions, flows, stages, templates, landscapes, or upgrade plans and runs
 #[derive(Args)]
 pub(crate) struct Get {
     /// A kind, or KIND/NAME

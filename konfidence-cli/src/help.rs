@@ -6,29 +6,30 @@ use clap::Command;
 
 /// Each heading with its commands. A test sees to it that none is missing.
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("Everyday commands", &["impact", "push", "status", "diff", "approve", "reject", "rollback", "history", "explain"]),
+    ("Everyday commands", &["status", "diff", "approve", "reject", "rollback", "history", "explain", "impact", "push"]),
     (
-        "Set-up commands",
-        &["install", "init", "setup", "doctor", "render", "secrets", "cluster", "ci", "detach", "teardown"],
+        "Setup commands",
+        &["init", "install", "setup", "doctor", "cluster", "render", "secrets", "ci", "detach", "teardown"],
     ),
     ("Rollout commands", &["preview", "pause", "continue", "abort", "retry"]),
     ("Gate commands", &["freeze", "unfreeze", "override", "report", "lift"]),
     ("Flow commands", &["promote", "release", "suspend", "resume", "publish", "get", "vector", "notify"]),
     ("Platform commands", &["pipeline", "upgrade", "crds"]),
-    ("Try-out commands", &["demo", "try", "dev"]),
+    ("Demo and trial commands", &["demo", "try", "dev"]),
     ("Other commands", &["schema", "completion", "version"]),
 ];
 
 const WAYS: &str = "\
-Promote through git, with your own Argo CD or Flux; in a checkout, without a cluster:
-    konfidence init 'apps/{app}/{stage}/values.yaml' --stages dev,prod
-    konfidence try
+Promote through git, with your own Argo CD or Flux. Start in a checkout of your deployment repository:
+    konfidence init      # lists the file patterns that fit the checkout, and writes nothing
+    konfidence init 'apps/{app}/{stage}/values.yaml' --stages dev,prod      # writes konfidence.yaml
+    konfidence try       # tries promotions on a temporary clone, without a cluster
 
-Check a deployment, with nothing installed:
+Check what a deployment would break, without installing anything in the cluster:
     konfidence impact --base origin/main
     konfidence impact -- helm upgrade --install shop ./chart
 
-Let Konfidence deploy:
+Let Konfidence deploy your chart or manifests itself, as a pushed application:
     konfidence install --registry registry.example.com
     konfidence init ./deploy --registry registry.example.com/shop
     konfidence setup

@@ -49,25 +49,27 @@ fn when(text: &str) -> Result<When, &'static str> {
         .ok_or("write a time such as 2027-03-02T14:00+01:00, a date, or an age such as 36h or 7d")
 }
 
-/// Show who released what to a stage and why, newest first
+/// Show a stage's past releases, newest first: what was released, by whom, and why
 #[derive(Args)]
 pub(crate) struct History {
-    /// stage/NAME, stage/LANDSCAPE/NAME or order/NAME
+    /// Whose releases to show: an app, together with --to, as in `cart --to prod`; a Stage, as stage/NAME or
+    /// stage/LANDSCAPE/NAME; or a stage of a promotion pipeline, as order/NAME
     #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]))]
     stage: Subject,
 
     #[command(flatten)]
     app: AppArgs,
 
-    /// Only what was promoted since a time, a date, or an age such as 7d; without an offset a time is in UTC
+    /// Show only the releases promoted since this time. Write a time such as 2027-03-02T14:00+01:00, a date, or an age
+    /// such as 7d. A time without an offset is in UTC
     #[arg(long, value_name = "TIME", value_parser = when)]
     since: Option<When>,
 
-    /// Only the release that served at this time
+    /// Show only the release that was running in the stage at this time. Write a time, a date, or an age such as 7d
     #[arg(long, value_name = "TIME", value_parser = when, conflicts_with = "since")]
     at: Option<When>,
 
-    /// Print the releases as data
+    /// Print the releases as JSON, YAML or CSV
     #[arg(short, long, value_enum)]
     output: Option<Format>,
 

@@ -20,7 +20,7 @@ use crate::wait::Watch;
 /// Timeout for the answer: that of a request under way, that of the sample, and a margin.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Try the Notifiers of a project
+/// Test a project's notifications to Slack, Microsoft Teams or a webhook
 #[derive(Args)]
 pub(crate) struct Notify {
     #[command(subcommand)]

@@ -41,7 +41,7 @@ impl ResultFormat {
 /// Arguments of every command that changes or creates an object.
 #[derive(Args)]
 pub(crate) struct ResultArgs {
-    /// Print the object as it is at the end of the command
+    /// Instead of a message, print the object that the command has created or changed, in its final state
     #[arg(short, long, value_enum)]
     output: Option<ResultFormat>,
 

@@ -24,25 +24,28 @@ use crate::outcome::{OutcomeArgs, ResultArgs};
 use crate::policy::{self, Subject};
 use crate::{application, hints, name};
 
-/// Approve a promotion, as your Kubernetes user
+/// Approve a version that is waiting to enter a stage
 ///
-/// Where a policy counts votes, this casts yours and says how many are missing.
+/// The approval is recorded under your Kubernetes user name. If the stage requires approvals from several people, the
+/// command adds yours and prints how many are still missing.
 ///
-/// With run/NAME this is `konfidence upgrade approve`, and with preparation/NAME `konfidence pipeline approve`.
+/// With run/NAME, this command is the same as `konfidence upgrade approve`. With preparation/NAME, it is the same as
+/// `konfidence pipeline approve`.
 #[derive(Args)]
 pub(crate) struct Approve {
-    /// The promotion, or with --to the app
+    /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion
     #[arg(value_parser = name::promotion)]
     name: String,
 
     #[command(flatten)]
     candidate: CandidateArgs,
 
-    /// Approve only if the promotion is for this vector, or for a vector of this version
+    /// When NAME is a promotion: approve it only if it promotes this vector, which you can give as a full reference or
+    /// as its version alone
     #[arg(long, conflicts_with = "to", value_parser = name::vector_or_version)]
     vector: Option<String>,
 
-    /// A text that is stored with it
+    /// A comment that is stored with the approval
     #[arg(short = 'm', long, visible_alias = "reason", value_name = "TEXT", value_parser = name::text)]
     comment: Option<String>,
 
@@ -88,19 +91,21 @@ pub(crate) async fn approve(
     approving.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
-/// Reject a promotion that has not started, as your Kubernetes user
+/// Reject a version that is waiting to enter a stage
 ///
-/// With preparation/NAME this is `konfidence pipeline reject`.
+/// Only a promotion that has not started can be rejected. The rejection is recorded under your Kubernetes user name.
+///
+/// With preparation/NAME, this command is the same as `konfidence pipeline reject`.
 #[derive(Args)]
 pub(crate) struct Reject {
-    /// The promotion, or with --to the app
+    /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion
     #[arg(value_parser = name::promotion)]
     name: String,
 
     #[command(flatten)]
     candidate: CandidateArgs,
 
-    /// Why, readable by everyone
+    /// The reason for the rejection. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
 
@@ -130,17 +135,24 @@ pub(crate) async fn reject(
     rejecting.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
-/// Create the next promotion of the same vector, after one that failed, was rejected or was superseded
+/// Try a release again after it failed, or was aborted, rejected or superseded
+///
+/// For a promotion that has ended without success, the command creates a new promotion of the same vector. For a stage
+/// whose rollout was aborted, it starts that rollout again. With `APP --to STAGE`, it does whichever of the two
+/// applies.
 #[derive(Args)]
 pub(crate) struct Retry {
-    /// The promotion that has ended, or stage/NAME to begin an aborted rollout again or to repeat a failed hook
+    /// What to retry: an app, together with --to, as in `cart --to prod`; the name of a promotion that ended without
+    /// success; or stage/NAME, to restart that stage's aborted rollout or run its failed Helm hook again
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     name: Subject,
 
     #[command(flatten)]
     app: AppArgs,
 
-    /// With stage/NAME: accept the findings that have stopped its vector, by the hash that the abort names; for approvers
+    /// For a pushed application, with stage/NAME: release the vector even though the impact check stopped it because it
+    /// would break or delete something. HASH identifies the findings that you accept, and is printed in the message
+    /// about the stopped release. You need the permission to approve
     #[arg(long, value_name = "HASH", value_parser = name::text)]
     accept: Option<String>,
 
@@ -180,7 +192,7 @@ impl Retry {
     }
 }
 
-/// Create the next promotion of a config, for a vector of your choice: a rollback, say
+/// Promote a version or vector of your choice, instead of the one that the flow's source has
 ///
 /// Where the vector is not the source's present one, the config is held: no promotion is created until the source has
 /// a new vector, or a user runs `konfidence release`.

@@ -9,7 +9,7 @@ use crate::format::complain;
 use crate::name;
 use crate::outcome::ResultArgs;
 
-/// Make a vector the latest one of a template, from which it is promoted
+/// Set the latest vector of a template, so that the template's flows promote that vector
 #[derive(Args)]
 pub(crate) struct Publish {
     /// The template

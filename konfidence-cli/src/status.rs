@@ -36,18 +36,19 @@ const HEADERS: [&str; 6] = ["name", "version", "serving", "source", "config", "w
 /// Position of the column that is left out while no stage reports what it serves.
 const SERVING: usize = 2;
 
-/// Show which version is in which stage of a project, and what waits for whom
+/// Show which version is in each stage of a project, what has failed, and what is waiting
 #[derive(Args)]
 pub(crate) struct Status {
-    /// Print the overview as data
+    /// Print the project's status as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 
-    /// Show every project; as data, that is a list
+    /// Show all projects. With --output, the result is a list with one entry for each project
     #[arg(short = 'A', long)]
     all_namespaces: bool,
 
-    /// Also show the apps that are the same in all stages
+    /// For promotion through git: also show the apps that have the same version in all stages, which are otherwise
+    /// hidden
     #[arg(long)]
     all: bool,
 

@@ -9,7 +9,7 @@ use crate::format::{ObjectFormat, say};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Print the version of this program, and that of the API server if a cluster is configured
+/// Print the version of this program, and of the API server if a cluster is configured
 #[derive(Args)]
 pub(crate) struct Version {
     /// Do not ask the server

@@ -29,11 +29,12 @@ const REPORTED_AT: u32 = 5;
 /// Arguments that request a wait, with its timeout.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct WaitArgs {
-    /// Wait for the result, at most this long (a Go duration such as 90s or 5m)
+    /// Wait until the operation has succeeded or failed, for at most 10 minutes. To set another limit, write a duration
+    /// such as --wait=90s or --wait=5m
     #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = DEFAULT_TIMEOUT)]
     wait: Option<GoDuration>,
 
-    /// The limit of --wait, as kubectl and helm take it
+    /// The time limit for --wait. `--wait --timeout 90s` means the same as `--wait=90s`
     #[arg(long, value_name = "DURATION", requires = "wait")]
     timeout: Option<GoDuration>,
 }

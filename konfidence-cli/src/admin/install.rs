@@ -37,72 +37,85 @@ const NO_IMAGE: &str = "this command was built from source, so it knows no image
     xtask image` and `skopeo copy --all oci:target/image/oci docker://REGISTRY/konfidence:TAG`, and then add `--image \
     REGISTRY/konfidence:TAG` here; nothing was changed";
 
-/// Install or upgrade Konfidence in a cluster, as an ordinary Helm release with the domains for applications
+/// Install or upgrade Konfidence in a cluster, as an ordinary Helm release
 ///
-/// It checks for Flux, asks before it copies your credentials for the registry from Docker's config, waits for the pods, and ends with
-/// the checks of `doctor`. An upgrade keeps the values of the release, and a second run changes nothing. `helm uninstall` removes
-/// Konfidence, and leaves the applications running.
+/// For promotion through git, add --git. For pushed applications, add --registry instead; the command then also checks
+/// that Flux is installed.
+///
+/// The command asks before it copies your registry credentials from Docker's config into the cluster. It waits for the
+/// controllers' pods, and then runs the checks of `konfidence doctor`. An upgrade keeps the Helm release's values, and
+/// running the same command twice changes nothing. `helm uninstall` removes Konfidence and leaves your applications
+/// running.
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Install {
-    /// The registry of your applications. Each project may read below its own name there, or where PATH has {project}
+    /// The OCI registry of your pushed applications, or of git projects with `components` in konfidence.yaml. Each
+    /// project may read only the repositories under HOST/PATH/PROJECT. To put the project's name elsewhere in the path,
+    /// write {project} there
     #[arg(long, value_name = "HOST[/PATH]", value_parser = name::text)]
     registry: Option<String>,
 
-    /// Turn on promotion through git in place of pushed applications. It needs no Flux, and uses the release's image with git. Only
-    /// projects with `components` need --registry
+    /// Enable promotion through git instead of pushed applications. This does not require Flux, and selects the
+    /// controller image that includes git. You need --registry as well only for projects with `components` in
+    /// konfidence.yaml
     #[arg(long, conflicts_with = "agent")]
     git: bool,
 
-    /// Log in to that registry with the workload identity of a cloud, and not with a Secret
+    /// Make the controllers authenticate to the registry with this cloud's workload identity, instead of with
+    /// credentials in a Secret
     #[arg(long, value_name = "CLOUD", value_parser = ["aws", "gcp", "azure"])]
     registry_provider: Option<String>,
 
-    /// The image of the controllers [default: that of this command's release]
+    /// The container image of the controllers [default: the image that was released with this version of the command]
     #[arg(long, value_name = "REF", value_parser = name::text)]
     image: Option<String>,
 
-    /// Install an agent, with the file of values that `konfidence cluster join` has written
+    /// For pushed applications in another cluster than the hub: install an agent, using the values file that
+    /// `konfidence cluster join` has written
     #[arg(long, value_name = "FILE", value_parser = name::path, value_hint = ValueHint::FilePath)]
     agent: Option<PathBuf>,
 
-    /// The name of the Helm release [default: the one that is installed, or konfidence, or konfidence-agent]
+    /// The name of Konfidence's Helm release [default: the release that is already installed; otherwise konfidence, or
+    /// konfidence-agent with --agent]
     #[arg(long, value_name = "NAME", value_parser = name::namespace)]
     release: Option<String>,
 
-    /// A file with further values of the chart; may be repeated
+    /// A values file for Konfidence's Helm chart; may be repeated
     #[arg(short = 'f', long, value_name = "FILE", value_parser = name::path, value_hint = ValueHint::FilePath)]
     values: Vec<PathBuf>,
 
-    /// Further values, as Helm takes them; may be repeated
+    /// Set a value of Konfidence's Helm chart, as `helm --set` does; may be repeated
     #[arg(long, value_name = "PATH=VALUE", value_parser = name::text)]
     set: Vec<String>,
 
-    /// Print the manifests for a repository that Flux or Argo CD applies, and contact no cluster
+    /// Print Konfidence's manifests instead of installing them, so that you can commit them for Flux or Argo CD to
+    /// apply. The command then contacts no cluster
     #[arg(long, conflicts_with_all = ["output", "yes"])]
     export: bool,
 
-    /// Agree to the installation of Flux and to the copy of the credentials
+    /// Do not ask before installing Flux, or before copying your registry credentials into the cluster
     #[arg(short, long)]
     yes: bool,
 
-    /// Copy no credentials
+    /// Do not copy your registry credentials from Docker's config into the cluster
     #[arg(long)]
     no_login: bool,
 
-    /// Replace the credentials that the cluster has, even if the registry still accepts them
+    /// Replace the registry credentials that are stored in the cluster with yours from Docker's config, even if the
+    /// stored credentials still work
     #[arg(long, conflicts_with_all = ["no_login", "export"])]
     replace_login: bool,
 
-    /// Do not check for Flux, as for a hub whose stages all run in other clusters
+    /// For pushed applications: do not check that Flux is installed. Use this for a hub whose stages all run in other
+    /// clusters
     #[arg(long)]
     without_flux: bool,
 
-    /// How long the pods may take to become ready
+    /// How long to wait for the controllers' pods to become ready
     #[arg(long, value_name = "DURATION", default_value = "5m")]
     timeout: GoDuration,
 
-    /// Print the findings of the checks as data
+    /// Print the results of the checks that follow the installation as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 

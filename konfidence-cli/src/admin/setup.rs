@@ -28,61 +28,78 @@ use crate::format::{ObjectFormat, complain, say};
 use crate::vector::RegistryArgs;
 use crate::{git, manifest, name};
 
-/// Set up a project, as an admin: show what setup.yaml grants, apply it, and give Flux credentials in each stage
+/// Set up a project in the cluster, for promotion through git or a pushed application
 ///
-/// It asks before it changes anything. The credentials are yours, from Docker's config, and a stage keeps those that work. A namespace
-/// that exists keeps its level of Pod Security. Flux also gets the CA of --ca-file. Run it again after `konfidence init --setup-only`.
+/// Run this command as a cluster admin. It shows its plan, and asks before it changes anything.
 ///
-/// For a project in git it reads konfidence.yaml, and takes the token for the repository from `$KONFIDENCE_GIT_TOKEN`.
+/// For promotion through git, it reads konfidence.yaml and creates the project's namespaces, Stages, gates and RBAC
+/// permissions. It takes the token for the git repository from `$KONFIDENCE_GIT_TOKEN`, and commits nothing. Run it
+/// again whenever konfidence.yaml changes.
+///
+/// For a pushed application, it shows the permissions that setup.yaml grants, and applies that file. It copies your
+/// registry credentials from Docker's config into each stage for Flux, unless the stage already has credentials that
+/// work. Flux also gets the CA certificate of --ca-file. An existing namespace keeps its Pod Security level. Run the
+/// command again after `konfidence init --setup-only`.
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Setup {
-    /// The file that `init` has written, such as setup.eu.yaml in the cluster of an agent
+    /// For a pushed application: the setup file that `konfidence init` has written, such as setup.eu.yaml for the
+    /// agent's cluster named eu. For promotion through git, the command reads the konfidence.yaml in this file's folder
+    /// instead
     #[arg(value_name = "FILE", default_value = SETUP_FILE, value_parser = name::path, value_hint = ValueHint::FilePath)]
     file: PathBuf,
 
-    /// Do not ask
+    /// Apply the plan without asking for confirmation
     #[arg(short, long)]
     yes: bool,
 
-    /// Show and check, and change nothing
+    /// Run the checks and show the plan, but change nothing
     #[arg(long)]
     dry_run: bool,
 
-    /// Leave the Secret registry-login to you; Flux needs it even for a registry without authentication
+    /// For a pushed application: do not create the Secret registry-login with the registry credentials in each stage.
+    /// You then have to create it yourself, because Flux needs that Secret even for a registry without authentication
     #[arg(long, conflicts_with = "replace_login")]
     no_login: bool,
 
-    /// Replace the credentials of a stage that already has some
+    /// For a pushed application: replace each stage's registry credentials with yours from Docker's config, even if the
+    /// stored credentials still work
     #[arg(long)]
     replace_login: bool,
 
-    /// For a project in git: let the controllers ask Argo CD or Flux for a refresh, and end a sync that blocks a release
+    /// For promotion through git: allow the controllers to make Argo CD or Flux refresh right after a commit, and to
+    /// terminate an Argo CD sync that blocks a release. This grants them `patch` on the project's Application and
+    /// HelmRelease objects
     #[arg(long)]
     allow_refresh: bool,
 
-    /// For a project in git: do not let the controllers list its pods, so that only Argo CD's or Flux's status is judged
+    /// For promotion through git: do not allow the controllers to list the project's pods. Konfidence then judges a
+    /// release only by the status that Argo CD or Flux reports
     #[arg(long)]
     no_pods: bool,
 
-    /// For a project with apps: remove the Stages that the files no longer have, and close their pull requests
+    /// For promotion through git with `apps` in konfidence.yaml: delete the Stages of apps and stages that are no
+    /// longer in the repository or in konfidence.yaml, and close their pull requests
     #[arg(long)]
     prune: bool,
 
-    /// For a project with apps: let new apps that match the patterns join by themselves; later set-ups keep this choice
+    /// For promotion through git with `apps` in konfidence.yaml: add new apps to the project automatically when their
+    /// files match its patterns. Later runs of `setup` keep this setting, until you pass --auto-join=false
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     auto_join: Option<bool>,
 
-    /// For a project with apps: where to look for the objects that apply them, or '*' for everywhere; later set-ups keep this
-    /// choice [default: argocd,flux-system]
+    /// For promotion through git with `apps` in konfidence.yaml: the namespaces to search for the Argo CD or Flux
+    /// objects that deploy the apps, or '*' for all namespaces. Later runs of `setup` keep this setting [default:
+    /// argocd,flux-system]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = namespace_or_all)]
     search_namespace: Vec<String>,
 
-    /// For a project with apps: agree to remove or loosen gates and checks, which --yes alone does not
+    /// For promotion through git with `apps` in konfidence.yaml: confirm changes that remove or weaken a gate or a
+    /// check. --yes alone does not confirm such changes
     #[arg(long)]
     allow_loosening: bool,
 
-    /// Print the result as data
+    /// Print the plan, and whether it was applied, as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 

@@ -25,44 +25,50 @@ const ACCOUNT_NAMESPACE: &str = "konfidence-access";
 const DEFAULT_INSTALLATION: &str = "konfidence-system";
 const OWN_CLUSTER: &str = "in-cluster";
 
-/// Let a project in git observe another cluster, in which nothing of Konfidence runs
+/// For promotion through git: give a project read access to another cluster
 ///
-/// It creates a ServiceAccount there that may list and watch pods, workloads, and the objects of Argo CD and Flux, but no
-/// Secrets, and stores a kubeconfig with its token for the controllers. --context names the cluster where Konfidence runs.
+/// Konfidence needs this access to see which versions run in that cluster, and nothing of Konfidence has to run there.
+/// The command creates a ServiceAccount in the other cluster that may list and watch pods, workloads, and the objects
+/// of Argo CD and Flux, but not Secrets. It then stores a kubeconfig with the ServiceAccount's token in the cluster
+/// where Konfidence runs, which you choose with --context.
 ///
-/// Run it again with the same options to renew the token. Earlier tokens stay valid until they expire, or until you delete the
-/// ServiceAccount.
+/// To renew the token, run the command again with the same options. Earlier tokens stay valid until they expire, or
+/// until you delete the ServiceAccount.
 #[derive(Args)]
 pub(super) struct Grant {
-    /// The name of the other cluster, as the stages in konfidence.yaml have it
+    /// The name of the other cluster, as written in a stage's `cluster` key in konfidence.yaml
     #[arg(value_parser = other_cluster)]
     name: String,
 
-    /// The context of an admin of the other cluster
+    /// The kubeconfig context with which you are an admin of the other cluster. The command uses it to create the
+    /// ServiceAccount there
     #[arg(long, value_name = "NAME", value_parser = name::text)]
     from_context: String,
 
-    /// The kubeconfig with that context [default: the same as for --context]
+    /// The kubeconfig file that contains the context of --from-context [default: the same file as for --context]
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     from_kubeconfig: Option<PathBuf>,
 
-    /// The URL at which the controllers reach the other cluster's API server [default: that of --from-context]
+    /// The URL at which Konfidence's controllers can reach the other cluster's API server [default: the server URL in
+    /// the context of --from-context]
     #[arg(long, value_name = "URL", value_parser = server_url)]
     cluster_url: Option<String>,
 
-    /// How long the token is valid
+    /// How long the ServiceAccount's token is valid
     #[arg(long, value_name = "DURATION", default_value = "8760h")]
     duration: GoDuration,
 
-    /// Also let the controllers patch Applications and Helm releases there, to refresh them. The access is then no longer read-only
+    /// Also allow the controllers to patch any Argo CD Application and Flux HelmRelease in the other cluster, so that
+    /// they can trigger a refresh. The access is then no longer read-only
     #[arg(long)]
     allow_refresh: bool,
 
-    /// The project, of an installation in konfidence-system [default: the project and the installation of konfidence.yaml here]
+    /// The project that gets the access. With this option, Konfidence must be installed in the namespace
+    /// konfidence-system [default: the project and the installation in the current folder's konfidence.yaml]
     #[arg(long, value_name = "NAME", value_parser = name::namespace)]
     project: Option<String>,
 
-    /// Print the result as data
+    /// Print the result as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 

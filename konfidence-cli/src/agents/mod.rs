@@ -24,7 +24,7 @@ use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say};
 
-/// Connect other clusters, whose agents run Stages, or which a project in git observes
+/// Connect other clusters: grant read access for promotion through git, or manage agents
 #[derive(Args)]
 pub(crate) struct Agents {
     #[command(subcommand)]

@@ -60,7 +60,7 @@ pub(crate) fn project_here() -> Option<String> {
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
 pub(super) struct FileArgs {
-    /// The description of the application, or the folder that has it
+    /// The path of konfidence.yaml, or of the folder that contains it
     #[arg(short, long, value_name = "PATH", default_value = FILE, value_parser = name::path, value_hint = ValueHint::AnyPath)]
     file: PathBuf,
 }

@@ -24,20 +24,25 @@ use crate::{hints, name};
 /// How long a rollback waits for the registry. It must not depend on one.
 const ROLLBACK_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Show the impact of a promotion, and how its manifests differ from those that its stage runs, without the values of Secrets
+/// Show what a promotion would change: the versions in git, or a pushed application's manifests
 ///
-/// Through git, it shows the versions that change, where they have run, and what speaks against them.
-/// `konfidence vector diff` compares the components of any two vectors.
+/// For promotion through git, the command shows the versions that would change, the stages in which the new versions
+/// have run, and any warnings about them.
+///
+/// For a pushed application, it shows what the promotion could break or delete, and how the new manifests differ from
+/// those that the stage runs now. The values of Secrets are never shown.
+///
+/// To compare the components of any two vectors, use `konfidence vector diff`.
 #[derive(Args)]
 pub(crate) struct Diff {
-    /// The promotion, or with --to the app
+    /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion
     #[arg(value_parser = name::promotion)]
     name: String,
 
     #[command(flatten)]
     candidate: CandidateArgs,
 
-    /// Print the difference as data
+    /// Print the changes as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 

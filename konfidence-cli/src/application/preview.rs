@@ -20,7 +20,7 @@ use crate::kind::Kind;
 use crate::name;
 use crate::policy::Subject;
 
-/// Open the newest vector of a stage on a local port, while it runs side by side
+/// Forward a local port to a pushed application's new version while it runs beside the old one
 ///
 /// Requests reach that vector's own Service, and its pods call each other, so you see the new version before any user does. It
 /// runs `kubectl port-forward`, until you interrupt it.

@@ -16,7 +16,7 @@ use crate::vector::RegistryArgs;
 const IN_PLACE: &str = "# In place: these objects exist once, and change only after the vector has passed its steps.\n";
 const SIDE_BY_SIDE: &str = "# Side by side: these objects exist once for each vector. In the cluster, the pods also get hostAliases for these Services.\n";
 
-/// Print the objects that a stage would run, from konfidence.yaml
+/// Print the manifests that a stage of a pushed application would run
 ///
 /// It needs no cluster, and without --pin no registry. What a chart generates is shown as `<generated>`. With `sideBySide`,
 /// the objects that exist once for each vector come last.

@@ -18,10 +18,11 @@ use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
 use crate::name;
 
-/// Store a stage's secrets from a CI job's environment variables, with your own permissions
+/// Store a pushed application's secrets for one stage, from a CI job's environment variables
 ///
-/// `fromCi` in konfidence.yaml names them. They reach no registry, file, argument or output. A changed secret changes the
-/// stage without an approval, so its history shows who has changed which keys.
+/// `fromCi` in konfidence.yaml names the variables. The command writes the secrets with your own RBAC permissions, and
+/// their values never appear in a registry, a file, an argument or the output. A changed secret changes the stage
+/// without an approval, so the stage's history shows who has changed which keys.
 #[derive(Args)]
 pub(crate) struct Secrets {
     /// The stage

@@ -20,19 +20,21 @@ use crate::{manifest, name};
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
 pub(super) struct ValueArgs {
-    /// A further file of values for all stages, or for one; may be repeated
+    /// For a pushed application: an additional Helm values file for all stages, or with the prefix STAGE= for one
+    /// stage; may be repeated
     #[arg(long, value_name = "[STAGE=]FILE", value_parser = name::text, value_hint = ValueHint::FilePath)]
     values: Vec<String>,
 
-    /// Values for all stages or for one, as Helm takes them; they are stored in the vector, so none may be secret
+    /// For a pushed application: set a chart value as `helm --set` does, in all stages, or with the prefix STAGE= in
+    /// one stage. Do not pass secrets, because `push` stores these values in the vector
     #[arg(long, value_name = "[STAGE=]PATH=VALUE", value_parser = name::text)]
     set: Vec<String>,
 
-    /// The same for values that are always text
+    /// For a pushed application: like --set, but the chart value is always a string, as with `helm --set-string`
     #[arg(long, value_name = "[STAGE=]PATH=VALUE", value_parser = name::text)]
     set_string: Vec<String>,
 
-    /// The same for values in JSON
+    /// For a pushed application: like --set, but the chart value is written as JSON, as with `helm --set-json`
     #[arg(long, value_name = "[STAGE=]PATH=JSON", value_parser = name::text)]
     set_json: Vec<String>,
 }

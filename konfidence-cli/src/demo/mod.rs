@@ -30,18 +30,23 @@ const MANIFESTS: [(&str, &str); 3] = [
     ("3-flow.yaml", include_str!("three-stages/3-flow.yaml")),
 ];
 
-/// Show the impact of an edit, a release up to its traffic, a pipeline and a fleet upgrade; no cluster is needed
+/// Run a guided demo of Konfidence in the terminal, without a cluster
+///
+/// The demo shows the impact of a change to manifests, a release from its new images to its traffic, a pipeline, a
+/// fleet upgrade, and promotion through git. Its example is the software of a fictional bakery.
 #[derive(Args)]
 pub(crate) struct Demo {
-    /// Seconds between two steps
+    /// How many seconds the demo pauses between two steps
     #[arg(long, value_name = "SECONDS", default_value_t = 1.5, value_parser = pace)]
     pace: f64,
 
-    /// Write the manifests of a flow of three stages into this folder instead, for `dev --apply`; no file is replaced
+    /// Instead of running the demo, write example manifests for three stages into this folder, for use with `konfidence
+    /// dev --apply`. Existing files are never overwritten
     #[arg(long, value_name = "DIR", value_parser = name::path, value_hint = ValueHint::DirPath)]
     save: Option<PathBuf>,
 
-    /// Start a bakery that uses all domains and has decisions waiting, and serve its console until SIGINT or SIGTERM
+    /// Instead of running the guided demo, start an example installation (a fictional bakery) that uses all domains and
+    /// has promotions waiting for approval. Its web console runs until you stop the command
     #[arg(long, conflicts_with_all = ["save", "pace"])]
     serve: bool,
 

@@ -49,7 +49,7 @@ Examples:
 It only reads and makes dry runs, and prints no value of a variable, a ConfigMap or a Secret. It exits with 3 if a finding
 stops the deployment, with 2 for a wrong command line, and with 1 or 4 if something cannot be read or found.";
 
-/// Say what your own helm or kubectl command would break or delete; needs nothing in the cluster
+/// Show what a helm or kubectl command would break or delete; needs no installation
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]

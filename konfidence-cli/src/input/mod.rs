@@ -16,42 +16,43 @@ use crate::name::namespace;
 /// Arguments that determine the cluster, the namespace and the user. As with kubectl, the last of a repeated one counts.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ClusterArgs {
-    /// Kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the ServiceAccount of the pod]
+    /// The kubeconfig file to use [default: $KUBECONFIG, ~/.kube/config, or inside a pod the pod's ServiceAccount]
     #[arg(long, value_name = "PATH", global = true, conflicts_with = "server", value_parser = self::path, value_hint = ValueHint::AnyPath)]
     #[arg(overrides_with = "kubeconfig")]
     pub(crate) kubeconfig: Option<PathBuf>,
 
-    /// Context of the kubeconfig [default: its current-context]
+    /// The kubeconfig context to use [default: the kubeconfig's current-context]
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = self::text)]
     #[arg(overrides_with = "context")]
     pub(crate) context: Option<String>,
 
-    /// Cluster of the kubeconfig [default: that of the context]
+    /// The kubeconfig cluster to use [default: the context's cluster]
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = self::text)]
     #[arg(overrides_with = "cluster")]
     pub(crate) cluster: Option<String>,
 
-    /// User of the kubeconfig [default: that of the context]
+    /// The kubeconfig user to use [default: the context's user]
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = self::text)]
     #[arg(overrides_with = "user")]
     pub(crate) user: Option<String>,
 
-    /// URL of an API server that asks for no credentials, as `konfidence dev` prints it
+    /// The URL of an API server that needs no credentials, such as the URL that `konfidence dev` prints
     #[arg(long, value_name = "URL", global = true, value_parser = self::text)]
     #[arg(overrides_with = "server")]
     pub(crate) server: Option<String>,
 
-    /// Namespace [default: the project of konfidence.yaml here, else that of the kubeconfig's context, or `default`]
+    /// The namespace to work in, usually the project's name [default: the project in the current folder's
+    /// konfidence.yaml, else the namespace of the kubeconfig context, else `default`]
     #[arg(short, long, value_name = "NAME", global = true, value_parser = self::namespace)]
     #[arg(overrides_with = "namespace")]
     pub(crate) namespace: Option<String>,
 
-    /// Act as this user, where the server lets you (impersonation)
+    /// Impersonate this user, as `kubectl --as` does. You need the RBAC permission to impersonate
     #[arg(long = "as", value_name = "NAME", global = true, value_parser = self::text)]
     #[arg(overrides_with = "impersonated")]
     pub(crate) impersonated: Option<String>,
 
-    /// Act as a member of this group, together with --as; may be repeated
+    /// With --as: impersonate a member of this group; may be repeated
     #[arg(long = "as-group", value_name = "NAME", global = true, value_parser = self::text)]
     pub(crate) impersonated_groups: Vec<String>,
 }

@@ -20,7 +20,7 @@ use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say_lines};
 
-/// Follow a Product's change through its stages, promote it, and verify its records
+/// Follow and promote changes in a promotion pipeline, and verify their signed history
 #[derive(Args)]
 pub(crate) struct Pipeline {
     #[command(subcommand)]

@@ -23,21 +23,28 @@ use crate::wait::Watch;
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 const PLACES: &[Kind] = &[Kind::Stages, Kind::Landscapes, Kind::Environments];
 
-/// Stop all promotions to a stage, a landscape or an Environment
+/// Block all promotions to a stage or a landscape, for example during an incident
+///
+/// The freeze lasts until you run `konfidence unfreeze`, or until the time of --for has passed. It does not stop a
+/// rollout that is already under way; use `konfidence abort` for that. You can also freeze an Environment of a
+/// promotion pipeline.
 #[derive(Args)]
 pub(crate) struct Freeze {
-    /// stage/NAME, stage/LANDSCAPE/NAME, landscape/NAME or environment/NAME
+    /// What to freeze: one app, together with --to, as in `cart --to prod`; all Stages of a landscape, as
+    /// landscape/NAME; one Stage, as stage/NAME or stage/LANDSCAPE/NAME; or a pipeline's Environment, as
+    /// environment/NAME
     #[arg(value_parser = Subject::of(PLACES))]
     place: Subject,
 
     #[command(flatten)]
     app: AppArgs,
 
-    /// Why, readable by everyone
+    /// The reason for the freeze. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
 
-    /// End it by itself after this time, such as 2h [default: it lasts until `konfidence unfreeze`]
+    /// End the freeze automatically after this time, such as 2h [default: the freeze lasts until you run `konfidence
+    /// unfreeze`]
     #[arg(long = "for", value_name = "DURATION")]
     duration: Option<GoDuration>,
 
@@ -83,10 +90,11 @@ impl Freeze {
     }
 }
 
-/// End the stop of `konfidence freeze`
+/// End a freeze that `konfidence freeze` has started, so that promotions can continue
 #[derive(Args)]
 pub(crate) struct Unfreeze {
-    /// What was frozen
+    /// What to unfreeze, written as it was for `konfidence freeze`, such as landscape/prod, stage/NAME, or an app
+    /// together with --to
     #[arg(value_parser = Subject::of(PLACES))]
     place: Subject,
 
@@ -124,10 +132,13 @@ impl Unfreeze {
     }
 }
 
-/// Remove a policy and open its stages, which stay closed if it is only deleted
+/// Remove a policy, so that its gates no longer block promotions
+///
+/// Deleting a policy with kubectl is not enough: its stages then stay closed to promotions, so that an accidental
+/// deletion lets nothing through. This command also works for a policy that has already been deleted.
 #[derive(Args)]
 pub(crate) struct Lift {
-    /// The policy
+    /// The name of the policy (a `StagePolicy` object) to remove
     #[arg(value_parser = Subject::of(&[Kind::Policies]))]
     policy: Subject,
 

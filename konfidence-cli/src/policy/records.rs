@@ -25,29 +25,32 @@ use crate::outcome::ResultArgs;
 /// How long a person at a terminal has to cancel an override that may be for the wrong vector.
 const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 
-/// Let one promotion pass closed gates; this is recorded, and raises an alert
+/// Let one promotion pass gates that are closed; the override is recorded and raises an alert
 #[derive(Args)]
 pub(crate) struct Override {
-    /// The promotion, or stage/NAME for the vector that waits for its traffic
+    /// What to let through: an app's waiting version, as in `cart --to prod`; a promotion, by its name; or stage/NAME,
+    /// for the vector that has been promoted to that Stage but has not finished its rollout
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     subject: Subject,
 
     #[command(flatten)]
     app: AppArgs,
 
-    /// The gates, separated by commas; `steps` skips the rollout
+    /// The names of the gates to override, separated by commas. The special name `steps` skips the steps of a gradual
+    /// rollout
     #[arg(long = "gate", required = true, value_name = "NAME", value_delimiter = ',', value_parser = name::namespace)]
     gates: Vec<String>,
 
-    /// Why, readable by everyone
+    /// The reason for the override. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
 
-    /// How long it lasts, at most 24h
+    /// How long the override stays valid, at most 24h
     #[arg(long = "for", value_name = "DURATION", default_value = "1h")]
     duration: GoDuration,
 
-    /// With stage/NAME or --to: override only if that lets this version or vector through, and not an earlier one
+    /// With --to or stage/NAME: the version or vector that you want to let through. The command refuses if the override
+    /// would apply to a different one, such as an earlier version that is still being rolled out
     #[arg(long, visible_alias = "version", value_name = "VERSION", value_parser = name::text)]
     vector: Option<String>,
 
@@ -133,7 +136,7 @@ enum Verdict {
     Failed,
 }
 
-/// Report the result of a CI job, for a gate or a check of the kind `reported`
+/// Report a CI job's result to a gate or check that is waiting for it (type `reported`)
 #[derive(Args)]
 pub(crate) struct Report {
     /// stage/NAME, or order/NAME

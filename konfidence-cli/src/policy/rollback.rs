@@ -22,28 +22,38 @@ use crate::kind::Kind;
 use crate::name;
 use crate::outcome::OutcomeArgs;
 
-/// Take a stage back to its last good vector, and hold its flow
+/// Roll a stage back to its last good version
 ///
-/// It also approves and overrides what you may, and names what is still missing. In the cluster of an agent it needs no hub.
+/// For promotion through git, the rollback is a commit, or a pull request if the stage uses pull requests. The stage's
+/// flow is then held until its source has a new version, so the bad version is not promoted again.
+///
+/// A rollback is a promotion, so gates can delay it. The command adds your approval, overrides the gates that you have
+/// permission to override, and prints what the rollback is still waiting for.
+///
+/// For a pushed application, you can also run the command in an agent's cluster, where it works without the hub.
 #[derive(Args)]
 pub(crate) struct Rollback {
-    /// The app, as in `cart --to prod`; or stage/NAME or stage/LANDSCAPE/NAME
+    /// What to roll back: an app, together with --to, as in `cart --to prod`; or a Stage, as stage/NAME or
+    /// stage/LANDSCAPE/NAME
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
 
-    /// Why, readable by everyone
+    /// The reason for the rollback. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
 
-    /// Roll back only if the stage still asks for this vector or version
+    /// Roll back only if the stage is still set to this bad version or vector. With this option, a script that runs
+    /// twice does not roll back twice
     #[arg(long, value_name = "VECTOR", value_parser = name::vector_or_version)]
     from: Option<String>,
 
-    /// After the name of an app, its stage; otherwise the same as --version
+    /// If the first argument is an app: the stage in which to roll the app back, as in `cart --to prod`. Otherwise: the
+    /// version to roll back to, the same as --version
     #[arg(long, value_name = "STAGE|VERSION", value_parser = name::text)]
     to: Option<String>,
 
-    /// Go to this version or vector, one of the last ten that have served there
+    /// Roll back to this version or vector instead of the last good one. It must be one of the last ten that have run
+    /// in the stage
     #[arg(id = "earlier_version", long = "version", value_name = "VERSION", value_parser = name::text)]
     version: Option<String>,
 

@@ -24,7 +24,7 @@ use crate::{name, wording};
 const CONFIRMATION: Duration = Duration::from_secs(35);
 const PACE: Duration = Duration::from_millis(250);
 
-/// Hold the rollout of a stage at its step and its share, until `konfidence continue`
+/// Pause a stage's rollout at its current step and traffic share, until `konfidence continue`
 #[derive(Args)]
 pub(crate) struct Pause {
     /// stage/NAME or stage/LANDSCAPE/NAME
@@ -55,7 +55,7 @@ impl Pause {
     }
 }
 
-/// Approve the step at which the rollout of a stage waits, or end its pause
+/// Continue a paused rollout, or approve the step at which a rollout is waiting
 #[derive(Args)]
 pub(crate) struct Continue {
     /// stage/NAME or stage/LANDSCAPE/NAME
@@ -96,17 +96,24 @@ impl Continue {
     }
 }
 
-/// Take all traffic from the vector that is being rolled out in a stage
+/// Stop a release that is under way, and return the stage to its active version
+///
+/// For promotion through git, Konfidence closes the release's pull request, or reverts its own commit. For a pushed
+/// application, the previous vector gets all traffic again, or is installed again if the application is updated in
+/// place.
+///
+/// If the bad version is already active, use `konfidence rollback` instead.
 #[derive(Args)]
 pub(crate) struct Abort {
-    /// stage/NAME or stage/LANDSCAPE/NAME
+    /// Whose release to abort: an app, together with --to, as in `cart --to prod`; or a Stage, as stage/NAME or
+    /// stage/LANDSCAPE/NAME
     #[arg(value_parser = Subject::of(&[Kind::Stages]))]
     stage: Subject,
 
     #[command(flatten)]
     app: AppArgs,
 
-    /// Why, readable by everyone
+    /// The reason for aborting the release. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text, default_value = "no reason was given")]
     reason: String,
 

@@ -22,7 +22,7 @@ use crate::format::{ObjectFormat, say_lines};
 use crate::kind::Kind;
 use crate::name;
 
-/// Preview, start, follow and steer upgrades of the resources of a Kratix Promise
+/// Preview, start, watch and control a fleet upgrade of a Kratix Promise's resources
 #[derive(Args)]
 pub(crate) struct Upgrade {
     #[command(subcommand)]

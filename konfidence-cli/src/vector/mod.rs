@@ -13,7 +13,7 @@ use clap::{Args, Subcommand};
 pub(crate) use self::source::{Reader, RegistryArgs};
 use crate::failure::Failure;
 
-/// Show, compare and verify vectors, or have a template assemble one
+/// Show, compare and verify vectors, or ask a template to assemble a new vector
 #[derive(Args)]
 pub(crate) struct Vector {
     #[command(subcommand)]

@@ -90,12 +90,13 @@ pub(super) struct ReadArgs {
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args, Default)]
 pub(crate) struct RegistryArgs {
-    /// Trust the certificates in this PEM file besides the system's; may be repeated
+    /// A PEM file with CA certificates to trust in addition to the system's, for a registry or another server with a
+    /// private CA; may be repeated
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     ca_file: Vec<PathBuf>,
 
-    /// The hosts for which a reference may say http:// [default: localhost, loopback addresses, *.svc,
-    /// *.svc.cluster.local]
+    /// The registry hosts that may be contacted without TLS, when a reference begins with http:// [default: localhost,
+    /// loopback addresses, *.svc, *.svc.cluster.local]
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     plain_http: Option<Vec<HostPattern>>,
 }

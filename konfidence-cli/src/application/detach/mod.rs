@@ -29,11 +29,12 @@ use crate::wait::within;
 /// Time between two looks while it waits.
 const PACE: Duration = Duration::from_secs(1);
 
-/// Hand a stage back to plain Helm or kubectl, without a failed request, and delete its Stage
+/// Stop managing a stage with Konfidence, and leave its workloads running
 ///
-/// It first says which stateful workloads will restart, and what takes the place of the stage's route. What runs side by side gets its own
-/// names back. It needs an admin of the stage's namespace. If it is interrupted, the application keeps serving, and a second
-/// run finishes it.
+/// The command deletes the Stage. A pushed application is handed back to plain Helm or kubectl without a failed
+/// request. The command first says which stateful workloads will restart, and what replaces the stage's route.
+/// Workloads that run side by side get their original names back. You have to be an admin of the stage's namespace. If
+/// the command is interrupted, the application keeps serving, and a second run finishes the work.
 #[derive(Args)]
 pub(crate) struct Detach {
     /// stage/NAME or stage/LANDSCAPE/NAME

@@ -29,18 +29,25 @@ use crate::vector::RegistryArgs;
 /// Number of looks at a new installation, a second apart.
 const ATTEMPTS: u32 = 25;
 
-/// Check that a cluster has all that `push` needs, and say how to get what it lacks
+/// Check the setup of a git project or a pushed application, and show how to fix problems
 ///
-/// It checks Flux, the CRDs and the domains. With a konfidence.yaml it also checks each stage's namespace, ServiceAccount and
-/// running installation, and the credentials for the registry. It needs an admin's permissions to see everything. To prove that Flux can
-/// fetch, it creates a source of Flux in each stage and removes it again; it changes nothing else.
-/// In an agent's cluster it checks the contact with the hub, and the stages that run there.
+/// For promotion through git, run the command in the folder with konfidence.yaml. It checks that the controllers run,
+/// that the stored token may push to the repository, that the git host's branch rules allow releases, and that each
+/// cluster answers and shows each app's version.
 ///
-/// With --gateway it instead sends requests through that Gateway, and reports which parts of a release work there. For that
-/// it runs a pod, two Services and a route in the namespace, which it removes afterwards.
+/// For a pushed application, it checks Flux, the CRDs and the enabled domains. With a konfidence.yaml, it also checks
+/// the registry credentials, and each stage's namespace, ServiceAccount and running application. To test that Flux can
+/// pull from the registry, it creates a temporary Flux source in each stage and deletes it again; it changes nothing
+/// else. In an agent's cluster, it checks the connection to the hub and the stages that run in that cluster.
+///
+/// With --gateway, the command instead sends test requests through that Gateway, and reports which routing features of
+/// a release work with it. For this test it creates a pod, two Services and an HTTPRoute in the namespace, and deletes
+/// them afterwards.
+///
+/// You need an admin's RBAC permissions to run all checks.
 #[derive(Args)]
 pub(crate) struct Doctor {
-    /// Print the findings as data
+    /// Print the results of the checks as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 

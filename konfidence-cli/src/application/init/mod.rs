@@ -33,163 +33,212 @@ const PROPOSAL: &str = "\
 # queue or a timer, because a new version would do that before it is verified.
 ";
 
-/// Describe an application for Konfidence: write konfidence.yaml, and the setup.yaml that an admin applies once
+/// Write konfidence.yaml for the apps in a git repository, or for a pushed application
 ///
-/// It renders every stage and prints what it has found. It contacts no cluster, and a registry only to fetch a chart.
+/// For promotion through git, run `konfidence init` without arguments in a checkout of the repository that Argo CD or
+/// Flux deploys. It writes nothing, and lists the file patterns that fit the repository. Then run it again with one of
+/// those patterns as PATH, such as `'apps/{app}/values-{stage}.yaml'`, to write konfidence.yaml for all apps that
+/// match. With a pattern, only --stages, --from, --project, --cluster and --force apply, and you need no registry.
 ///
-/// With a pattern such as `'apps/{app}/values-{stage}.yaml'` for PATH, it describes all apps of a git repository that Argo CD or
-/// Flux applies. That takes only --stages, --from, --project and --cluster, and needs no registry. Without arguments, it lists
-/// the patterns that fit the repository.
+/// For a pushed application, which Konfidence deploys itself, give a chart or manifests as PATH, and add --registry.
+/// The command renders every stage and prints what it has found. It writes konfidence.yaml, and also setup.yaml, which
+/// an admin applies once with `konfidence setup`.
+///
+/// The command never contacts a cluster, and contacts a registry only to download a chart.
 #[derive(Args)]
 pub(crate) struct Init {
-    /// A chart as a folder, a .tgz or an oci:// address; a folder of manifests or overlays; or several files and folders [default: .]
+    /// For promotion through git: one pattern for the files that contain the versions, such as
+    /// 'apps/{app}/values-{stage}.yaml'. For a pushed application: a chart (a folder, a .tgz or an oci:// address), a
+    /// folder of manifests or Kustomize overlays, or several files and folders [default: .]
     #[arg(value_name = "PATH", value_parser = name::text, value_hint = ValueHint::AnyPath)]
     paths: Vec<String>,
 
-    /// Promote through this git checkout: the folder or file with a stage's versions; repeat it for each stage, in their order
+    /// For promotion through git of all components together as one vector, instead of app by app: the folder or file in
+    /// this checkout that contains a stage's versions. Repeat the option for each stage, in promotion order. Requires
+    /// --registry
     #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage, requires = "registry", conflicts_with_all = ["paths", "stages", "setup_only", "ci", "values", "set", "overlay", "from", "namespace", "cluster", "installation"])]
     git: Vec<(String, String)>,
 
-    /// With --git: an Application as NAMESPACE/NAME, or another object as KIND/NAMESPACE/NAME [default: argocd/PROJECT-STAGE]
+    /// With --git: the object that deploys a stage, whose status Konfidence watches. Write an Argo CD Application as
+    /// NAMESPACE/NAME, and another object, such as a Flux HelmRelease, as KIND/NAMESPACE/NAME [default:
+    /// argocd/PROJECT-STAGE]
     #[arg(long, value_name = "STAGE=OBJECT", value_parser = for_stage, requires = "git")]
     observe: Vec<(String, String)>,
 
-    /// Where vectors are stored, such as registry.example/shop
+    /// For a pushed application, or with --git: the OCI registry and path where Konfidence stores the vectors, such as
+    /// registry.example/shop
     #[arg(long, value_name = "HOST/PATH", value_parser = name::text)]
     registry: Option<String>,
 
-    /// The stages, in their order. The last of several needs an approval
+    /// The names of the stages, in promotion order and separated by commas. With a file pattern (promotion through
+    /// git), every stage after the first requires an approval. For a pushed application with several stages, the last
+    /// stage requires an approval
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
     stages: Vec<String>,
 
-    /// The namespace for the flows and policies [default: the last part of --registry]
+    /// The name of the project, which is also the namespace for its flows and policies [default: with a file pattern,
+    /// the name of the git repository; otherwise the last part of --registry]
     #[arg(long, value_name = "NAME", value_parser = name::namespace)]
     project: Option<String>,
 
-    /// The namespace of a stage, such as one in which the application runs already [default: the one that its manifests name,
-    /// else PROJECT-STAGE]
+    /// For a pushed application: the namespace that a stage is deployed to, which may be a namespace where the
+    /// application already runs [default: the namespace in the stage's manifests, else PROJECT-STAGE]
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     namespace: Vec<(String, String)>,
 
-    /// The same for a namespace in which other applications run too; may be repeated [default: `default` is shared, and so is a
-    /// name that several clusters have]
+    /// For a pushed application: the namespace that a stage is deployed to, if other applications run in that namespace
+    /// too. Use it instead of --namespace; may be repeated [default: a namespace counts as shared if it is `default`,
+    /// or if stages in several clusters use its name]
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     shared_namespace: Vec<(String, String)>,
-    /// The cluster of a stage, whose agent runs it; may be repeated [default: that of Konfidence's controllers]
+    /// The cluster that a stage runs in; may be repeated. For promotion through git, give Konfidence access to that
+    /// cluster with `konfidence cluster grant`. For a pushed application, the agent in that cluster deploys the stage
+    /// [default: the cluster where Konfidence's controllers run]
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     cluster: Vec<(String, String)>,
 
-    /// The Helm release of Konfidence's controllers, or of the agent of one stage; may be repeated [default:
+    /// For a pushed application: the namespace and name of the Helm release that installed Konfidence's controllers.
+    /// With the prefix STAGE=, the Helm release of that stage's agent; may be repeated [default:
     /// konfidence-system/konfidence, and for an agent konfidence-system/konfidence-agent]
     #[arg(long, value_name = "[STAGE=]NAMESPACE/RELEASE", value_parser = name::text)]
     installation: Vec<String>,
 
-    /// The overlay, folder or file of a stage, below PATH; may be repeated [default: overlays/STAGE, or a folder like it]
+    /// For a pushed application: the Kustomize overlay, folder or file with one stage's manifests, inside the folder
+    /// that you gave as the argument; may be repeated [default: overlays/STAGE, or a folder with a similar name]
     #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage)]
     overlay: Vec<(String, String)>,
 
-    /// The chart repository in which PATH is the name of a chart
+    /// For a pushed application: the URL of the Helm repository to download the chart from. The argument PATH is then
+    /// the chart's name
     #[arg(long, value_name = "URL", value_parser = name::text)]
     repo: Option<String>,
 
-    /// The version of a chart in a registry or a repository
+    /// For a pushed application: the chart version to download from the OCI registry or the Helm repository
     #[arg(long, value_name = "VERSION", value_parser = name::text)]
     chart_version: Option<String>,
 
-    /// The name of the Helm release in all stages, or in one; may be repeated [default: that of the project]
+    /// For a pushed application: the name of the application's Helm release in all stages, or with the prefix STAGE= in
+    /// one stage; may be repeated [default: the project's name]
     #[arg(long, value_name = "[STAGE=]NAME", value_parser = name::text)]
     release: Vec<String>,
 
-    /// The earlier stage that a stage follows, or `push` if it takes its own pushes; may be repeated [default: the one before it]
+    /// The earlier stage from which a stage gets its versions, as in prod-us=staging; may be repeated. For a pushed
+    /// application, SOURCE may also be `push`: the stage then gets its versions directly from `konfidence push`
+    /// [default: the previous stage in --stages]
     #[arg(long, value_name = "STAGE=SOURCE", value_parser = for_stage)]
     from: Vec<(String, String)>,
 
-    /// A file of values for all stages, or for one; may be repeated [default: values-STAGE.yaml, or a file like it]
+    /// For a pushed application: a Helm values file for all stages, or with the prefix STAGE= for one stage; may be
+    /// repeated [default: values-STAGE.yaml, or a file with a similar name]
     #[arg(short = 'f', long, value_name = "[STAGE=]FILE", value_parser = name::text)]
     values: Vec<String>,
 
-    /// Values for all stages or for one, as Helm takes them; one with `${NAME}` comes from a CI job; may be repeated
+    /// For a pushed application: set a chart value as `helm --set` does, in all stages, or with the prefix STAGE= in
+    /// one stage; may be repeated. If the value contains `${NAME}`, a CI job supplies it later from the environment
+    /// variable NAME
     #[arg(long, value_name = "[STAGE=]PATH=VALUE", value_parser = name::text)]
     set: Vec<String>,
 
-    /// The same for values that are always text
+    /// For a pushed application: like --set, but the chart value is always a string, as with `helm --set-string`
     #[arg(long, value_name = "[STAGE=]PATH=VALUE", value_parser = name::text)]
     set_string: Vec<String>,
 
-    /// A value that comes from a Secret in each stage's namespace, such as db.password; may be repeated
+    /// For a pushed application: the path of a chart value, such as db.password, that is read from a Secret in each
+    /// stage's namespace; may be repeated
     #[arg(long, value_name = "PATH", value_parser = name::text)]
     secret: Vec<String>,
 
-    /// The APIs of your cluster that the chart asks for, such as monitoring.coreos.com/v1
+    /// For a pushed application: the API versions that the chart should see as available when it is rendered, such as
+    /// monitoring.coreos.com/v1, as with `helm template --api-versions`
     #[arg(long, value_name = "APIS", value_delimiter = ',', value_parser = name::text, conflicts_with = "setup_only")]
     api_versions: Vec<String>,
 
-    /// The version of Kubernetes for which the chart is rendered [default: that of Helm]
+    /// For a pushed application: the Kubernetes version to render the chart for [default: Helm's default version]
     #[arg(long, value_name = "VERSION", value_parser = name::text, conflicts_with = "setup_only")]
     kube_version: Option<String>,
 
-    /// A Job that has to succeed before new pods start; may be repeated [default: those that look like migrations]
+    /// For a pushed application: the name of a Job, such as a database migration, that must succeed before the new
+    /// version's pods start; may be repeated [default: the Jobs that look like migrations]
     #[arg(long, value_name = "JOB", value_parser = name::object)]
     migration: Vec<String>,
 
-    /// Run Deployments once for each vector, so that a new version is verified beside the old one [default: those proposed]
+    /// For a pushed application: the Deployments whose new version should run beside the old version until it is
+    /// verified, instead of being updated in place. Without names, this option selects the Deployments that `init`
+    /// finds suitable
     #[arg(long, value_name = "NAMES", num_args = 0.., require_equals = true, value_delimiter = ',', value_parser = name::object)]
     side_by_side: Option<Vec<String>>,
 
-    /// Give all stages, or one, a route on this Gateway, with the hosts and paths of the application's Ingress or HTTPRoute
+    /// For a pushed application: create an HTTPRoute on this Gateway for all stages, or with the prefix STAGE= for one
+    /// stage. The route gets the hosts and paths of the application's own Ingress or HTTPRoute
     #[arg(long, value_name = "[STAGE=]NAMESPACE/NAME", value_parser = name::text)]
     gateway: Vec<String>,
 
-    /// Annotations of the application's Ingress that the route can do without
+    /// With --gateway: the annotations of the application's Ingress that may be dropped when the Ingress is converted
+    /// to an HTTPRoute. `init` refuses to drop unknown annotations, and those that protect the application (such as
+    /// auth-url), unless you list them here
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = name::text, requires = "gateway")]
     route_without: Vec<String>,
 
-    /// A host of the route, if it is not to have all of the application's; may be repeated
+    /// With --gateway: a host name that the generated HTTPRoute should serve; may be repeated. Without this option, the
+    /// route serves all of the application's host names
     #[arg(long, value_name = "HOST", value_parser = name::text, requires = "gateway")]
     route_host: Vec<String>,
 
-    /// Give a stage the host NEW in place of OLD, which is in the files; may be repeated
+    /// For a pushed application: in one stage, replace the host name OLD in the manifests with NEW, as in
+    /// dev=shop.example=dev.shop.example; may be repeated
     #[arg(long, value_name = "STAGE=OLD=NEW", value_parser = other_host)]
     host: Vec<(String, String)>,
 
-    /// The Secret in each stage's namespace with the keys by which Flux decrypts what SOPS has encrypted
+    /// For a pushed application: the name of the Secret, in each stage's namespace, that holds the keys with which Flux
+    /// decrypts SOPS-encrypted files
     #[arg(long, value_name = "NAME", value_parser = name::object)]
     sops_secret: Option<String>,
 
-    /// Who applies objects such as a cluster's roles: an admin with setup.yaml, or each release [default: setup]
+    /// For a pushed application: how CRDs and other objects outside the stage's namespace, such as a ClusterRole, are
+    /// applied. With `setup`, an admin applies them as part of setup.yaml. With `release`, every release applies them
+    /// [default: setup]
     #[arg(long, value_name = "WHO", value_parser = ["setup", "release"])]
     cluster_objects: Option<String>,
 
-    /// Have Flux log in to the registry with its workload identity in this cloud, and not with a Secret
+    /// For a pushed application: make Flux authenticate to the registry with this cloud's workload identity, instead of
+    /// with credentials in a Secret
     #[arg(long, value_name = "CLOUD", value_parser = ["aws", "gcp", "azure"])]
     registry_provider: Option<String>,
 
-    /// Let the CI jobs of a repository's branch push with their OpenID token, and write that job. PATH is OWNER@ID/NAME@ID for a
-    /// repository on GitHub that was made since July 2026
+    /// For a pushed application: generate a GitHub Actions or GitLab CI job that runs `konfidence push`, and allow the
+    /// jobs of that repository and branch (main, unless you add @BRANCH) to push with their OpenID Connect token. PATH
+    /// is the repository, as OWNER/NAME. For a GitHub repository created since July 2026, add the numeric IDs of the
+    /// owner and the repository: OWNER@ID/NAME@ID
     #[arg(long, value_name = "github|gitlab=PATH[@BRANCH]", value_parser = ci::Job::parse)]
     ci: Option<ci::Job>,
 
-    /// Have GitHub's job log in to EKS, GKE or AKS as this identity: aws=ROLE-ARN, gcp=SERVICE-ACCOUNT or azure=OBJECT-ID
+    /// With --ci: make the generated GitHub Actions job log in to EKS, GKE or AKS as this cloud identity. Write
+    /// aws=ROLE-ARN, gcp=SERVICE-ACCOUNT or azure=OBJECT-ID
     #[arg(long, value_name = "CLOUD=IDENTITY", value_parser = cloud::CloudLogin::parse, requires = "ci")]
     ci_login: Option<cloud::CloudLogin>,
 
-    /// The stage with `from: push` to which that job pushes; it can then push to no other
+    /// With --ci: the only stage that the generated CI job may push to. The stage must have `from: push` in
+    /// konfidence.yaml, which means that it gets its versions directly from `konfidence push`
     #[arg(long, value_name = "STAGE", value_parser = name::namespace, requires = "ci")]
     ci_stage: Option<String>,
 
-    /// A further user who may push, as the API server names it, such as the job of a service's repository; may be repeated
+    /// For a pushed application: an additional Kubernetes user who may run `konfidence push`, such as the CI job of
+    /// another repository. Write the user name as `kubectl auth whoami` prints it; may be repeated
     #[arg(long, value_name = "USER", value_parser = name::text)]
     pusher: Vec<String>,
 
-    /// A PEM file with the private CA of the registry, which Flux is to trust
+    /// For a pushed application: a PEM file with the certificate of the registry's private CA, so that Flux trusts the
+    /// registry
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     ca_file: Option<PathBuf>,
 
-    /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object; --ci and --pusher add to that file
+    /// For a pushed application: regenerate setup.yaml from the existing konfidence.yaml, for example after you have
+    /// added a stage or a new kind of object. With --ci or --pusher, the command also adds the new user to `pushers` in
+    /// konfidence.yaml
     #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "shared_namespace", "cluster", "installation", "overlay", "release", "from", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway", "repo", "chart_version", "host", "sops_secret", "cluster_objects", "registry_provider"])]
     setup_only: bool,
 
-    /// Replace files that exist
+    /// Overwrite konfidence.yaml and the other generated files if they already exist
     #[arg(long)]
     force: bool,
 }

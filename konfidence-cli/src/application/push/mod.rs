@@ -27,13 +27,14 @@ use crate::vector::{Reader, RegistryArgs};
 use crate::wait::WaitArgs;
 use crate::{name, wording};
 
-/// Render every stage of konfidence.yaml, pin the images, store one vector in the registry, and release it
+/// Release a pushed application: store its manifests in the registry as a new vector
 ///
-/// The same input gives the same vector, and no new release. It logs in to registries as Docker does. It prints the impact on
-/// each stage, and with --wait it follows the vector through the stages, until one needs an approval.
+/// It renders every stage of konfidence.yaml, pins the images, and stores the result as one vector. The same input
+/// gives the same vector, and no new release. It logs in to registries as Docker does. It prints the impact on each
+/// stage, and with --wait it follows the vector through the stages, until one needs an approval.
 ///
-/// With --project and --image it needs no files: it replaces that image in what the project's first stage serves. Such pushes
-/// take turns, and later pushes keep their images.
+/// With --project and --image it needs no files: it replaces that image in what the project's first stage serves. Such
+/// pushes take turns, and later pushes keep their images.
 ///
 /// With --hotfix and --image it replaces that image in what a later stage serves, and asks for that stage's approval.
 #[derive(Args)]

@@ -29,19 +29,21 @@ const SERVER: &str = "gateway";
 #[derive(Args)]
 #[command(next_help_heading = "Trying a Gateway")]
 pub(super) struct GatewayArgs {
-    /// Send requests through this Gateway, or through one of its listeners
+    /// For pushed applications: test this Gateway, or one of its listeners, by sending requests through it
     #[arg(long, value_name = "NAMESPACE/NAME[/LISTENER]", value_parser = reference, requires = "host")]
     gateway: Option<GatewayRef>,
 
-    /// The host name for the temporary route, which takes only paths below /konfidence-doctor
+    /// With --gateway: the host name of the temporary test route. The route matches only paths under /konfidence-doctor
     #[arg(long, value_parser = host, requires = "gateway")]
     host: Option<String>,
 
-    /// Where this machine reaches the Gateway, if DNS does not lead there [default: the host name, with the listener's protocol and port]
+    /// With --gateway: the URL at which this machine can reach the Gateway, if the name in --host does not resolve to
+    /// the Gateway [default: the name in --host, with the listener's protocol and port]
     #[arg(long, value_name = "URL", value_parser = address, requires = "gateway")]
     address: Option<NamedServer>,
 
-    /// The image of Konfidence, for the pod that answers [default: that of the installation]
+    /// With --gateway: the Konfidence image for the temporary pod that answers the test requests [default: the image of
+    /// the installed controllers]
     #[arg(long, value_parser = image, requires = "gateway")]
     image: Option<String>,
 }
