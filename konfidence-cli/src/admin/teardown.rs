@@ -16,29 +16,32 @@ use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
 use crate::{git, name};
 
-/// End a project in git, as an admin: delete its Stages, gates, token and roles, and close its pull requests
+/// Remove a project that uses promotion through git from the cluster
 ///
-/// It asks before it changes anything. Git and your workloads stay as they are. So does the project's namespace, because
-/// that may hold your own objects. If it is interrupted, a second run finishes it.
+/// Run this command as a cluster admin. It closes the project's pull requests, and deletes its Stages, gates, RBAC
+/// roles and stored git token. It asks before it changes anything. Your git repository and your workloads are not
+/// changed. The project's namespace is kept too, because it may contain objects of your own. If the command is
+/// interrupted, run it again to finish.
 #[derive(Args)]
 pub(crate) struct Teardown {
-    /// The project
+    /// The name of the project to remove
     #[arg(value_parser = name::namespace)]
     project: String,
 
-    /// The Helm release of the controllers [default: that of konfidence.yaml, else konfidence-system/konfidence]
+    /// The namespace and name of the Helm release that installed Konfidence's controllers [default: `installation` in
+    /// konfidence.yaml, else konfidence-system/konfidence]
     #[arg(long, value_name = "NAMESPACE/RELEASE", value_parser = installation)]
     installation: Option<(String, String)>,
 
-    /// Do not ask
+    /// Remove the project without asking for confirmation
     #[arg(short, long)]
     yes: bool,
 
-    /// Show what it would delete, and change nothing
+    /// Show what would be deleted, but change nothing
     #[arg(long)]
     dry_run: bool,
 
-    /// Print the result as data
+    /// Print the plan, and whether it was applied, as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 
@@ -59,12 +62,12 @@ impl Teardown {
         let plan = cluster.in_project(async |project| project.plan_teardown(&namespace, &release).await).await?;
         self.report(&plan.summary)?;
         if !self.dry_run {
-            if !ask(&format!("End the project {}?", self.project), self.yes, "--yes")? {
+            if !ask(&format!("Remove the project {} from the cluster?", self.project), self.yes, "--yes")? {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
             let git = git::program();
             self.report(&cluster.in_project(async |project| project.tear_down(&plan, &git, &cluster).await).await?)?;
-            self.report(&[format!("the project {} has ended", self.project)])?;
+            self.report(&[format!("the project {} has been removed", self.project)])?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": plan.summary, "applied": !self.dry_run})))
     }

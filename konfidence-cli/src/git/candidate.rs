@@ -17,11 +17,14 @@ use crate::name;
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
 pub(crate) struct CandidateArgs {
-    /// The stage for which the app waits; NAME is then the app
+    /// For promotion through git: the stage that the app's new version is waiting to enter. NAME is then the name of
+    /// the app, as in `cart --to prod`
     #[arg(long, value_name = "STAGE", value_parser = name::object)]
     to: Option<String>,
 
-    /// With --to: the version that waits, as `status` prints it
+    /// With --to: the waiting version, exactly as `konfidence status` prints it, including any approval code after the
+    /// @. Without this option, `diff` and `reject` use the newest candidate, and `approve` only shows that candidate's
+    /// review
     #[arg(id = "app_version", value_name = "VERSION", long = "version", requires = "to", value_parser = name::text)]
     version: Option<String>,
 }
@@ -50,7 +53,7 @@ impl CandidateArgs {
         let Some(newest) = &self.find(cluster, app).await? else { return Ok(None) };
         lines(newest).iter().flat_map(|line| line.lines()).for_each(quote);
         Err(Failure::Refused(format!(
-            "nothing was approved; to approve exactly this, run `{}`",
+            "nothing was approved; to approve exactly the changes shown above, run `{}`",
             command(newest, &cluster.namespace)
         )))
     }
@@ -62,7 +65,10 @@ impl CandidateArgs {
             |what: String| Failure::NotFound(format!("{what}; see `konfidence status -n {}`", cluster.namespace));
         let mut all = match cluster.in_project(async |project| project.candidates(app, stage).await).await {
             Err(ProjectError::UnknownLandscape { .. }) => {
-                return Err(missing(format!("project {} has no stage {stage} that you may read", cluster.namespace)));
+                return Err(missing(format!(
+                    "project {} has no stage {stage}, or you lack the RBAC permission to read that stage",
+                    cluster.namespace
+                )));
             }
             all => all?,
         };
@@ -71,21 +77,27 @@ impl CandidateArgs {
             Some(promoted) if takes_promoted => all.push(promoted),
             Some(promoted) if all.is_empty() => {
                 return Err(missing(format!(
-                    "{} is promoted to {stage} already, and waits for its commit or merge",
-                    promoted.title
+                    "{title} has already been promoted to {stage}, and is only waiting for its commit or for its \
+                     pull request to be merged",
+                    title = promoted.title
                 )));
             }
             _ => {}
         }
         if all.is_empty() && crate::hints::has_app(cluster, app).await == Some(false) {
-            return Err(missing(format!("project {} has no app {app}", cluster.namespace)));
+            return Err(missing(format!("project {} has no app named {app}", cluster.namespace)));
         }
-        let newest =
-            all.first().ok_or_else(|| missing(format!("no version of {app} waits for {stage}")))?.title.clone();
+        let newest = all
+            .first()
+            .ok_or_else(|| missing(format!("no version of {app} is waiting to be promoted to {stage}")))?
+            .title
+            .clone();
         let Some(version) = &self.version else { return Ok(all) };
         let all = with_version(all, version);
         if all.is_empty() {
-            return Err(missing(format!("{app} {version} does not wait for {stage}, but {newest} does")));
+            return Err(missing(format!(
+                "{app} {version} is not waiting to be promoted to {stage}; the newest candidate is {newest}"
+            )));
         }
         Ok(all)
     }
@@ -105,9 +117,11 @@ pub(crate) fn lines(review: &Review) -> Vec<String> {
     }
     lines.extend(lines.is_empty().then(|| format!("{}: {}", review.stage, review.title)));
     lines.extend(review.warnings.iter().map(|warning| format!("warning: {warning}")));
-    lines.extend(review.runs.is_empty().then(|| "no other stage has a record of it".into()));
+    lines.extend(
+        review.runs.is_empty().then(|| "this version is not in the recorded history of any other stage".into()),
+    );
     for run in &review.runs {
-        lines.push(format!("in {}, it {run}", run.stage));
+        lines.push(format!("in {}, this version {run}", run.stage));
         lines.extend(
             run.commits.iter().map(|commit| format!("  commit {} by {}: {}", commit.id, commit.author, commit.subject)),
         );

@@ -32,7 +32,9 @@ impl Checkout {
     pub(crate) fn here() -> Result<Self, Failure> {
         let root = git(Path::new("."), &["rev-parse", "--show-toplevel"]);
         let root = root.map_err(|why| {
-            Failure::Usage(format!("run this in a git checkout of the repository that is deployed: {why}"))
+            Failure::Usage(format!(
+                "run this command in a git checkout of the repository that Argo CD or Flux deploys: {why}"
+            ))
         })?;
         Ok(Self { root: root.into() })
     }
@@ -41,7 +43,11 @@ impl Checkout {
     pub(crate) fn remote(&self) -> Result<Remote, Failure> {
         let ask = |arguments: &[&str]| git(&self.root, arguments).ok();
         let url = ask(&["config", "remote.origin.url"]).ok_or_else(|| {
-            Failure::Usage("run this in a git checkout whose remote origin is the repository that is deployed".into())
+            Failure::Usage(
+                "this checkout has no git remote named origin: add one that points to the repository that Argo CD \
+                 or Flux deploys"
+                    .into(),
+            )
         })?;
         let present = ask(&["symbolic-ref", "--short", "HEAD"]);
         let default =
@@ -49,9 +55,15 @@ impl Checkout {
         let mut names = present.iter().chain(&default).map(String::as_str).chain(["main", "master"]);
         let branch = names.find(|name| self.has_pushed(name)).or(present.as_deref()).unwrap_or("main");
         if let Some(present) = present.as_ref().filter(|present| !self.has_pushed(present)) {
-            complain(format!("note: origin has no branch {present}; check that Argo CD or Flux follows {branch}"));
+            complain(format!(
+                "note: your current branch {present} has not been pushed to origin; Konfidence will use the branch \
+                 {branch}, so check that Argo CD or Flux deploys from that branch"
+            ));
         } else if let Some(default) = default.as_ref().filter(|default| *default != branch) {
-            complain(format!("note: check that Argo CD or Flux follows the branch {branch}, and not {default}"));
+            complain(format!(
+                "note: Konfidence will use the branch {branch}; check that Argo CD or Flux deploys from that branch, \
+                 and not from the default branch {default}"
+            ));
         }
         Ok(Remote::new(if url.starts_with('/') { format!("file://{url}") } else { url }, branch))
     }
@@ -65,24 +77,28 @@ impl Checkout {
         let ask = |line: &str| git(&self.root, &line.split(' ').collect::<Vec<_>>());
         if ask(r"config --get-regexp ^(remote\..*\.promisor|extensions\.partialclone)$").is_ok() {
             // Git would fetch each old file by itself.
-            return (History::default(), Some("this is a partial clone; clone it without --filter".into()));
+            return (
+                History::default(),
+                Some("this checkout is a partial clone; clone the repository again without --filter".into()),
+            );
         }
         let commits = ask(&format!("rev-list --first-parent -{} HEAD --", MAX_COMMITS + 1)).unwrap_or_default();
         let commits: Vec<_> = commits.lines().collect();
         let count = commits.len().saturating_sub(1);
         let is_cut =
             count < MAX_COMMITS && ask("rev-parse --is-shallow-repository").is_ok_and(|answer| answer == "true");
-        let mut gap =
-            is_cut.then(|| format!("this is a shallow clone of depth {}; run `git fetch --unshallow`", commits.len()));
+        let mut gap = is_cut.then(|| {
+            format!("this checkout is a shallow clone of depth {}; run `git fetch --unshallow`", commits.len())
+        });
         let started = tokio::time::Instant::now();
         let mut log = String::new();
         for done in (0..count).step_by(50) {
             if started.elapsed() > HISTORY_TIMEOUT {
-                gap = Some(format!("there was time for only {done} commits"));
+                gap = Some(format!("reading the git log timed out after {done} commits"));
                 break;
             }
             let Ok(part) = ask(&format!("{LOG} {}..{} --", commits[count.min(done + 50)], commits[done])) else {
-                gap = Some(format!("git could show only {done} commits; see `git fsck`"));
+                gap = Some(format!("`git log` failed after {done} commits; check the repository with `git fsck`"));
                 break;
             };
             log.extend([&part, "\n"]);
@@ -106,9 +122,10 @@ impl Checkout {
             } else if is_wanted(name) || name.ends_with("Chart.lock") {
                 match read(&self.root.join(name)) {
                     Ok(text) => tree.files.insert(name.into(), text),
-                    Err(why) => tree
-                        .unreadable
-                        .insert(name.into(), format!("{name} cannot be read ({why}); save it as UTF-8 below 4 MiB")),
+                    Err(why) => tree.unreadable.insert(
+                        name.into(),
+                        format!("cannot read the file {name} ({why}); it must be UTF-8 and smaller than 4 MiB"),
+                    ),
                 };
             }
         }

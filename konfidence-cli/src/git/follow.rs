@@ -37,7 +37,7 @@ pub(crate) async fn first_stage(
     images: &[(String, String)],
     limit: GoDuration,
 ) -> Result<String, Failure> {
-    complain(format!("assembled {assembled}"));
+    complain(format!("assembled the vector {assembled}"));
     let wanted = versions(reader, &assembled).await?;
     let fits = async |stage: &Stage| -> Result<bool, Failure> {
         let vector = &stage.spec.vector;
@@ -51,7 +51,11 @@ pub(crate) async fn first_stage(
     let flows = cluster.api::<VectorPromotionConfig>().list(&ListParams::default()).await?;
     let flow = flows.into_iter().find(|flow| flow.spec.source == SourceRef::template(TEMPLATE));
     let target = flow
-        .ok_or_else(|| Failure::NotFound("the project has no first stage: run `konfidence setup`".into()))?
+        .ok_or_else(|| {
+            Failure::NotFound(
+                "the project has no flow that promotes new vectors to its first stage: run `konfidence setup`".into(),
+            )
+        })?
         .spec
         .target;
     let stage = StageName::new(&cluster.namespace, target.landscape, target.name);
@@ -60,7 +64,8 @@ pub(crate) async fn first_stage(
         let stored = cluster.policies().stage(&stage).await?;
         let vector = stored.spec.vector.clone();
         let is_new = std::mem::replace(&mut seen, vector.clone()) != vector;
-        let why = || format!("the vector has not reached {stage}: `konfidence status` shows what it waits for");
+        let why =
+            || format!("the new vector has not been promoted to stage {stage} yet: `konfidence status` shows why");
         Ok((is_new && fits(&stored).await?).then_some(vector).ok_or_else(why))
     };
     let mut vector = until(limit.as_signed_duration().unsigned_abs(), &mut next_fitting).await?;

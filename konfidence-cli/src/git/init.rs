@@ -15,8 +15,9 @@ use crate::format::{complain, data};
 fn files(tree: &Tree, path: &str) -> Result<Files, Failure> {
     let names =
         git(Path::new("."), &["ls-files", "-z", "--full-name", "--", path]).ok().filter(|names| !names.is_empty());
-    let names = names
-        .ok_or_else(|| Failure::NotFound(format!("git tracks no file at {path}: commit it, or correct the path")))?;
+    let names = names.ok_or_else(|| {
+        Failure::NotFound(format!("git tracks no file at {path}: commit the files there, or correct the path"))
+    })?;
     let names = names.split_terminator('\0');
     names.clone().filter_map(|name| tree.unreadable.get(name)).for_each(|why| complain(format!("note: {why}")));
     Ok(names.map(|name| (name.to_owned(), tree.files.get(name).cloned().unwrap_or_default())).collect())
@@ -33,7 +34,9 @@ pub(crate) fn run(
     let tree = checkout.tree(may_be_yaml)?;
     let project = project.or(registry.trim_end_matches('/').rsplit('/').next()).unwrap_or_default();
     if let Some((name, _)) = observe.iter().find(|(name, _)| paths.iter().all(|(stage, _)| stage != name)) {
-        return Err(Failure::Usage(format!("--observe names the stage {name}: add --git {name}=PATH")));
+        return Err(Failure::Usage(format!(
+            "--observe refers to stage {name}, but no --git option defines that stage: add --git {name}=PATH"
+        )));
     }
     let mut stages = Vec::<StageFiles>::new();
     for (name, path) in paths {
@@ -71,6 +74,9 @@ pub(crate) fn run(
     data(text.trim_end())?;
     remarks.iter().map(|remark| format!("note: {remark}")).for_each(complain);
     super::project_in(Path::new(FILE))?;
-    complain(format!("wrote {FILE}: check its fields and what it observes, and then run `konfidence setup`"));
+    complain(format!(
+        "wrote {FILE}: check that each stage lists the right version fields and the right Argo CD or Flux objects, \
+         and then run `konfidence setup`"
+    ));
     Ok(())
 }

@@ -81,23 +81,28 @@ pub(crate) async fn examine(cluster: &Cluster, project: &Project) -> Result<Vec<
             Ok(None) => prove(&git, None, &stage.target).await,
             Err(why) => Err(why),
         };
-        let proof =
-            proof.map(|versions| format!("{name} may push, and its fields have {}", project::vector_of(&versions)));
+        let proof = proof.map(|versions| {
+            let vector = project::vector_of(&versions);
+            format!("stage {name}: Konfidence may push to the repository, and the versions in git are {vector}")
+        });
         findings.push(proof.map_err(|why| format!("{name}: {why}")));
         if target_of(cluster, &project.namespace_of(stage), name).await.and_then(|it| it.spec.git).as_ref()
             != Some(&stage.target)
         {
             findings.push(Err(format!(
-                "the cluster does not have {name} as konfidence.yaml describes it: run `konfidence setup`"
+                "stage {name} is missing from the cluster, or differs from konfidence.yaml: run `konfidence setup`"
             )));
         }
         findings.extend(project::examine(&cluster.store, &stage.target).await?);
     }
     findings.extend(project.workload_namespaces(&cluster.store).await?.into_iter().map(|name| {
         Ok(if project::may_read_pods(&allowed, &name) {
-            format!("the project may read the pods in {name}")
+            format!("the controllers may read the pods in namespace {name} for this project")
         } else {
-            format!("only Argo CD's or Flux's status is judged in {name}; `konfidence setup` grants its pods")
+            format!(
+                "the controllers may not read the pods in namespace {name}, so releases are judged only by Argo CD's \
+                 or Flux's status; `konfidence setup` grants that permission"
+            )
         })
     }));
     Ok(findings)

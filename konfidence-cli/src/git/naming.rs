@@ -16,7 +16,8 @@ use crate::policy::Subject;
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args, Default)]
 pub(crate) struct AppArgs {
-    /// The stage of an app; the first argument is then the app, as in `cart --to prod`
+    /// For promotion through git: the stage of the app. The first argument is then the name of the app, as in `cart
+    /// --to prod`
     #[arg(long, value_name = "STAGE", value_parser = name::object)]
     pub(crate) to: Option<String>,
 }
@@ -26,7 +27,9 @@ impl AppArgs {
     pub(crate) fn locate(&self, subject: &mut Subject) -> Result<(), Failure> {
         let Some(stage) = &self.to else { return Ok(()) };
         if subject.landscape.is_some() || ![Kind::Stages, Kind::Promotions, Kind::Configs].contains(&subject.kind) {
-            return Err(Failure::Usage(format!("with --to, name only the app, as in `cart --to {stage}`")));
+            return Err(Failure::Usage(format!(
+                "with --to, the first argument must be just the app's name, as in `cart --to {stage}`"
+            )));
         }
         subject.kind = Kind::Stages;
         subject.landscape = Some(stage.clone());
@@ -51,7 +54,10 @@ pub(crate) async fn vector_of(
     let mut vectors: BTreeSet<_> = own.flat_map(|(_, stage)| vectors_with(stage, version)).collect();
     if vectors.len() > 1 {
         let choices = Vec::from_iter(vectors).join(" or ");
-        return Err(Failure::Usage(format!("{app} has had {version} with different other versions: write {choices}")));
+        return Err(Failure::Usage(format!(
+            "version {version} of app {app} is ambiguous, because it was combined with different versions of the app's \
+             other components: name the whole vector, which is {choices}"
+        )));
     }
     if let Some(vector) = vectors.pop_first() {
         return Ok(vector);
@@ -59,13 +65,17 @@ pub(crate) async fn vector_of(
     let present =
         stages.iter().filter(|(name, _)| name.name == app).find_map(|(_, stage)| Versions::in_name(&stage.spec.vector));
     let present = present.ok_or_else(|| {
-        Failure::NotFound(format!("project {} has no app {app}: see `konfidence status`", cluster.namespace))
+        Failure::NotFound(format!(
+            "project {} has no app named {app}: `konfidence status` lists its apps",
+            cluster.namespace
+        ))
     })?;
     match present.iter().collect::<Vec<_>>()[..] {
         _ if version.contains('=') || version.starts_with("git-0") => Ok(version.into()),
         [(component, _)] => Ok(format!("git//versions:{component}={version}")),
         _ => Err(Failure::Usage(format!(
-            "{app} has not had {version}, and has several components: name all, as in git//versions:NAME=TAG,NAME=TAG"
+            "version {version} is not in the history of app {app}, and the app has several components: give the \
+             version of each component, as in git//versions:NAME=TAG,NAME=TAG"
         ))),
     }
 }

@@ -88,7 +88,8 @@ impl<'a> Plan<'a> {
                 && super::target_of(cluster, &namespace, &name).await.is_some()
             {
                 return Err(Failure::Refused(format!(
-                    "the file no longer has the stage {name}: run `konfidence detach stage/{name}` first"
+                    "stage {name} still exists in the cluster, but is no longer in konfidence.yaml: run \
+                     `konfidence detach stage/{name}` first"
                 )));
             }
         }
@@ -98,7 +99,8 @@ impl<'a> Plan<'a> {
             .map_err(|why| Failure::Refused(format!("{why}; nothing was changed")))?;
         plan.summary.extend(project.images_outside().map(|image| {
             format!(
-                "warning: {image} is not below `registry`, so the controllers may lack the login and the CA to read it"
+                "warning: the image {image} is outside the `registry` path in konfidence.yaml, so the controllers may \
+                 lack the credentials and the CA certificate to read it"
             )
         }));
         let git = super::program();
@@ -109,16 +111,16 @@ impl<'a> Plan<'a> {
                 .map_err(|why| Failure::Refused(format!("stage {}: {why}; nothing was changed", stage.name)))?;
             let files: BTreeSet<_> = target.fields.iter().map(|field| &*field.file).collect();
             plan.summary.push(format!(
-                "{} has {} on the branch {} of {}",
-                stage.name,
-                vector_of(&versions),
-                target.branch,
-                target.url
+                "stage {stage} is at {vector} on the branch {branch} of {url}",
+                stage = stage.name,
+                vector = vector_of(&versions),
+                branch = target.branch,
+                url = target.url
             ));
             plan.summary.push(format!(
-                "  it may write {}, and observe {}",
-                Vec::from_iter(files).join(", "),
-                target.observe.join(", ")
+                "  for this stage, Konfidence may commit changes to {files} and read the status of {objects}",
+                files = Vec::from_iter(files).join(", "),
+                objects = target.observe.join(", ")
             ));
             let unready = project::examine(&cluster.store, target).await?.into_iter().filter_map(Result::err);
             plan.summary.extend(unready.map(|why| format!("  warning: {why}")));
@@ -127,13 +129,13 @@ impl<'a> Plan<'a> {
         let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
         plan.summary.extend(remarks_on_host(&git, &plan.secret, &stages).await);
         plan.summary.extend(Box::pin(cluster.in_project(async |it| it.offered_again(project).await)).await?);
-        plan.summary.extend(
-            (!plan.grants.is_empty())
-                .then(|| "the controllers may refresh those Applications and HelmReleases, and end a sync".into()),
-        );
+        plan.summary.extend((!plan.grants.is_empty()).then(|| {
+            "the controllers may refresh the stages' Applications and HelmReleases, and terminate an Argo CD sync"
+                .into()
+        }));
         if !plan.pod_namespaces.is_empty() {
             let names = Vec::from_iter(plan.pod_namespaces.clone()).join(", ");
-            plan.summary.push(format!("the controllers may list the workloads and pods in {names}"));
+            plan.summary.push(format!("the controllers may list the workloads and pods in these namespaces: {names}"));
         }
         Ok(plan)
     }

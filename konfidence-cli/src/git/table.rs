@@ -38,9 +38,9 @@ pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> 
         lines.push(format!("{subject}{gap}{command}"));
         match review.changes.as_deref() {
             Some([_]) => {}
-            Some(_) => lines.push(wrapped(&format!("  it covers {}", review.title))),
+            Some(_) => lines.push(wrapped(&format!("  this approval covers {}", review.title))),
             None => lines.push(wrapped(&format!(
-                "  its versions were not examined: `konfidence diff {} -n {project}`",
+                "  to see which versions this promotion changes, run `konfidence diff {} -n {project}`",
                 review.promotion
             ))),
         }

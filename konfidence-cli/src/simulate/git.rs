@@ -23,7 +23,7 @@ pub(super) async fn run(cluster: &Simulated) {
     let mut synced = Synced::new();
     loop {
         if let Err(error) = pass(cluster, &git, &mut synced).await {
-            tracing::warn!(%error, "a simulator will try again");
+            tracing::warn!(%error, "the simulated Argo CD could not update its Applications, and will try again");
         }
         tokio::time::sleep(POLL).await;
     }

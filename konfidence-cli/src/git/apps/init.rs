@@ -16,14 +16,16 @@ pub(crate) fn stages(
 ) -> Result<Vec<ProposedStage>, Failure> {
     let position = |option: &str, name: &String| {
         let position = names.iter().position(|known| known == name);
-        position.ok_or_else(|| Failure::Usage(format!("{option} names the stage {name}: add that to --stages")))
+        position.ok_or_else(|| {
+            Failure::Usage(format!("{option} refers to the unknown stage {name}: add {name} to --stages"))
+        })
     };
     let mut stages: Vec<_> = names.iter().map(|name| ProposedStage::new(name)).collect();
     for (name, source) in from {
         let index = position("--from", name)?;
         if !names[..index].contains(source) {
             return Err(Failure::Usage(format!(
-                "--from {name}={source}: name a source that comes before {name} in --stages"
+                "--from {name}={source} is invalid: the source must be a stage that comes before {name} in --stages"
             )));
         }
         stages[index].from = Some(source.clone());
@@ -44,7 +46,9 @@ pub(super) fn survey(checkout: &Checkout, remote: Remote, pattern: Option<&str>)
     let (history, gap) = checkout.history();
     if let Some(gap) = gap {
         complain(format!(
-            "warning: the older history was not examined for the order of the stages, for separate builds, or for versions that move together: {gap}"
+            "warning: the older git history was not examined, so the proposed configuration may have the stages in the \
+             wrong order, and may overlook stages that build their own images or versions that are always released \
+             together: {gap}"
         ));
     }
     let ending = pattern.and_then(|pattern| pattern.trim_start_matches("./").rsplit(['*', '}']).next());
@@ -63,7 +67,9 @@ pub(super) fn propose(survey: &Survey, pattern: &str, stages: &[ProposedStage]) 
     if proposal.table.is_empty() {
         remark(&proposal.notes, &proposal.warnings);
         return Err(Failure::Refused(
-            "no app has anything to promote, for the reasons above; nothing was written".into(),
+            "no app that matches the pattern has a version that can be promoted, for the reasons above; no file was \
+             written"
+                .into(),
         ));
     }
     Ok(proposal)
@@ -96,7 +102,7 @@ pub(crate) fn list(checkout: &Checkout, command: &str) -> Result<bool, Failure> 
     let (layouts, refusals) = survey(checkout, no_remote(), None)?.layouts();
     remark(&refusals, &[]);
     if !layouts.is_empty() {
-        say("These patterns fit the repository. Check the stages, and run one of the commands.")?;
+        say("These file patterns fit the repository. Check the stages and their order, then run one of the commands.")?;
         layouts.iter().try_for_each(|layout| say_lines(&describe(layout, command)))?;
     }
     Ok(!layouts.is_empty())
@@ -117,7 +123,8 @@ pub(crate) fn run(pattern: &str, stages: &[ProposedStage], project: Option<&str>
     remark(&proposal.notes, &proposal.warnings);
     std::fs::write(FILE, &proposal.text).map_err(|why| Failure::Other(format!("cannot write {FILE}: {why}")))?;
     say(format!(
-        "wrote {FILE} with {} lines; next: `konfidence try`, or `konfidence setup`",
+        "wrote {FILE} with {} lines; next, run `konfidence try` to try it without a cluster, or `konfidence setup` \
+         to set the project up in your cluster",
         proposal.text.lines().count()
     ))
 }

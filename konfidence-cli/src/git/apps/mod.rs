@@ -65,7 +65,13 @@ async fn lost_by_controllers(cluster: &Cluster, apps: &Apps) -> Result<Vec<Strin
             .list(&ListParams::default())
             .await?;
         let report = all.iter().flat_map(Conditions::conditions).find(|it| it.reason == ClusterUnreachable.as_str());
-        lost.extend(report.map(|report| format!("{}: for the controllers, {}", stage.name, report.message)));
+        lost.extend(report.map(|report| {
+            format!(
+                "stage {stage}: the controllers report that they cannot read the stage's cluster: {message}",
+                stage = stage.name,
+                message = report.message
+            )
+        }));
     }
     Ok(lost)
 }

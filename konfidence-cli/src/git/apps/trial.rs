@@ -20,22 +20,24 @@ use crate::format::{complain, data, say_lines};
 use crate::git::checkout::{Checkout, git};
 use crate::name;
 
-/// Try promotion through git on this checkout, without a cluster, until SIGINT or SIGTERM
+/// Try promotion through git on a temporary clone of this checkout, without a cluster
 ///
-/// It makes a private clone of the last commit, and promotes the apps in that, with a simulated Argo CD. It changes nothing in
-/// your checkout, never contacts its remote, and removes the clone at the end.
+/// The command clones your last commit into a temporary folder, and promotes the apps in that clone with a simulated
+/// Argo CD. It runs until you stop it with Ctrl-C or SIGTERM, and then deletes the clone. It changes nothing in your
+/// checkout, and never contacts your git remote.
 #[derive(Args)]
 pub(crate) struct Try {
-    /// The files with the versions, such as 'apps/{app}/values-{stage}.yaml' [default: the apps of konfidence.yaml;
-    /// without that, it lists the patterns that fit]
+    /// A pattern for the files that contain the versions, such as 'apps/{app}/values-{stage}.yaml'. Without a pattern,
+    /// the command uses the apps in konfidence.yaml. If there are none, it lists the patterns that fit the repository
     #[arg(value_parser = name::text)]
     pattern: Option<String>,
 
-    /// With a pattern: the stages, in their order
+    /// With a file pattern: the names of the stages, in promotion order and separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
     stages: Vec<String>,
 
-    /// With a pattern: the earlier stage that a stage follows; may be repeated [default: the one before it]
+    /// With a file pattern: the earlier stage from which a stage gets its versions, as in prod-us=staging; may be
+    /// repeated [default: the previous stage in --stages]
     #[arg(long, value_name = "STAGE=SOURCE", value_parser = name::for_stage, requires = "pattern")]
     from: Vec<(String, String)>,
 
@@ -62,7 +64,8 @@ impl Try {
                 return Ok(());
             }
             return Err(Failure::Usage(format!(
-                "found neither a {FILE} with `apps` nor stages with versions to promote: name a pattern, such as 'apps/{{app}}/values-{{stage}}.yaml'"
+                "this folder has no {FILE} with `apps`, and no files with versions for several stages were found in \
+                 the repository: give a pattern for those files, such as 'apps/{{app}}/values-{{stage}}.yaml'"
             )));
         };
         let trial = Trial { warnings, ..Trial::new(&checkout, &apps)? };
@@ -142,8 +145,9 @@ impl Trial {
             std::fs::write(clone.root.join(file), text).map_err(Failure::other)?;
         }
         self.notes.push(format!(
-            "in its private clone, the trial has removed comments like `$imagepolicy` from later stages, as in {example}; \
-             after a real `konfidence setup`, an app's stage is read-only until you remove them"
+            "in its temporary clone, the trial has removed comments for image updaters, such as `$imagepolicy`, from \
+             the stages after the first (for example in {example}); in a real project, Konfidence does not promote an \
+             app to a stage until you remove those comments from that stage's files"
         ));
         self.push("Konfidence", "remove the comments of other updaters")
     }
@@ -176,14 +180,15 @@ impl Trial {
 
     /// Sets the project up, and says how to go on.
     pub(crate) async fn begin(&self, embedded: &Embedded) -> Result<(), Failure> {
-        complain("setting the apps up in a private clone");
+        complain("setting up the apps in a temporary clone of this repository");
         let (table, remarks) = self.set_up(embedded).await?;
         data(table)?;
         init::remark(&[remarks, self.notes.clone()].concat(), &self.warnings);
         let first = &self.apps.environments[0].name;
         say_lines(&format!(
-            "\nThe trial runs in a private clone. In another terminal:\n\n  cd '{}'\n  export KUBECONFIG='{}'\n  konfidence status\n\n\
-             Change a version of {first} there, then commit, pull and push it, as your bot would. A version with `broken` in it fails.\n",
+            "\nThe trial is running in a temporary clone. In another terminal, run:\n\n  cd '{}'\n  export KUBECONFIG='{}'\n  konfidence status\n\n\
+             In that clone, change an app's version in stage {first}. Then commit, pull and push, as your bot would.\n\
+             To see a release fail, use a version that contains the word `broken`.\n",
             self.work().display(),
             self.kubeconfig().display()
         ))
