@@ -1,14 +1,17 @@
-//! The rules of Konfidence as a library.
+//! Konfidence's release logic as a Rust library.
 //!
-//! Konfidence moves immutable application versions ("vectors") through stages: it sees that a source has something
-//! new, creates a promotion, waits for its gates, and executes promotions one at a time in the right order. This crate
-//! holds the rules and has no network code. They read and write through the port [`store::ObjectStore`] and get the time
-//! from the port [`clock::Clock`], which is the system clock unless you give another.
+//! Konfidence moves immutable sets of application versions ("vectors") through stages such as dev and prod. When a
+//! stage's source gets a new vector, Konfidence creates a promotion and waits until the stage's gates are open. It runs
+//! the promotions into a stage one at a time, in order.
 //!
-//! # Begin with a project
+//! This crate contains that logic and no network code. It reads and writes Kubernetes objects through the trait
+//! [`store::ObjectStore`], and gets the time from the trait [`clock::Clock`]. The system clock is the default.
 //!
-//! [`project::Project`] is the entry. It shows the status, and approves, rejects, promotes, pushes, aborts, rolls back and retries with
-//! the guards of the command line, for every way of deploying. Its errors are one [enum](project::ProjectError).
+//! # Getting started
+//!
+//! Start with [`project::Project`]. Its methods return a project's status, and approve, reject, promote, push, abort,
+//! roll back and retry releases. They run the same safety checks as the command line, both for releases through git and
+//! for applications that Konfidence deploys. All methods return the same error type, [`project::ProjectError`].
 //!
 //! ```
 //! use konfidence_sdk::project::{Project, ProjectError, Request};
@@ -43,32 +46,38 @@
 //! # }).unwrap();
 //! ```
 //!
-//! A program chooses the version of Kubernetes, and needs no default feature for plain flows:
+//! Your program selects the Kubernetes API version through a feature of `k8s-openapi`. If you only need promotions and
+//! approvals, you can turn off this crate's default features:
 //!
 //! ```toml
 //! konfidence-sdk = { version = "0.1", default-features = false }
 //! k8s-openapi = { version = "0.29", features = ["v1_36"] }
 //! ```
 //!
-//! Add `policy` for Stages with gates, `push` for pushed applications, and `git` for releases through git. Without its feature, an
-//! approval for such a Stage is refused. `mock` has `project::ProjectOverlay`, a store that fails, for your tests. On a cluster the controllers run already, so a program
-//! needs no `Runner`: it gives [`Project::open`](project::Project::open) the `KubeStore` of the crate `konfidence-kube`.
+//! Enable the feature `policy` for Stages with gates, `push` for pushed applications, and `git` for releases through
+//! git. If a Stage needs a feature that you have not enabled, approvals for that Stage return an error. For your tests,
+//! the feature `mock` adds `project::ProjectOverlay`, a store in which you can make chosen requests fail.
 //!
-//! # Below the entry
+//! The example uses a `Runner` to run the controller in the same process. On a cluster, the controllers are already
+//! running, so your program needs no `Runner`. Instead, pass the `KubeStore` from the crate `konfidence-kube` to
+//! [`Project::open`](project::Project::open).
+//!
+//! # Architecture
 //!
 //! ```text
-//!   promotion/ landscape/ upgrade/ domains: none imports another
+//!   promotion/ landscape/ upgrade/ the domains, which never import each other
 //!        |            |
-//!   kernel/                        the frame that domains share: read, decide, write, explain
+//!   kernel/                        the reconcile loop that all domains share: read, decide, write, explain
 //!        |            |
-//!   condition  naming  indexes  text           rules that two domains share
+//!   condition  naming  indexes  text           helpers that several domains use
 //!        |            |
-//!   store/  registry/  clock  event   the ports, and implementations of them in memory
+//!   store/  registry/  clock  event   traits for I/O and time, with in-memory implementations
 //! ```
 //!
-//! Every domain has one shape: `load` reads all that a decision needs, `decide` is a pure function from what was read
-//! and the time to an ordered plan, and the [`kernel`] does the plan's steps in order and stops at the first conflict.
-//! **Any prefix of a plan is a legal state**, so a crash between two writes needs no repair.
+//! All domains reconcile in the same three steps. First, `load` reads every object that the decision needs. Then the
+//! pure function `decide` takes those objects and the current time, and returns a plan, which is an ordered list of
+//! writes. Finally, the [`kernel`] performs the writes in order, and stops at the first write conflict. **The cluster
+//! is in a valid state after each write of a plan**, so a crash between two writes needs no recovery.
 
 #[cfg(feature = "deployer")]
 pub mod deployer;

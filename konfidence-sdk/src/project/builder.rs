@@ -11,7 +11,9 @@ use super::{Project, ProjectError, ProjectStore, existing};
 use crate::landscape::{Landscapes, Settings};
 use crate::store::{Key, Namespace, Object, ObjectStore, StoreError};
 
-/// The declaration of a project. [`Project::builder`] begins one, and the [front page](crate) has an example.
+/// A builder that declares a new project's templates, Landscapes, Stages and configs, and then creates them.
+///
+/// Get one from [`Project::builder`]. The [crate documentation](crate) has an example.
 #[derive(Clone, Debug)]
 #[must_use = "nothing is written before `create`"]
 pub struct ProjectBuilder {
@@ -27,8 +29,10 @@ impl ProjectBuilder {
         Self { name, templates: Vec::new(), landscapes: BTreeMap::new(), configs: Vec::new() }
     }
 
-    /// Adds a template without a vector. `upload_target` is the repository of its vectors, and `components` are the
-    /// references of their parts.
+    /// Adds a VectorTemplate that has no vector yet.
+    ///
+    /// `upload_target` is the registry repository in which the template's vectors are stored. `components` are the
+    /// registry references of the components that make up each vector.
     pub fn template(
         mut self,
         name: &str,
@@ -41,38 +45,43 @@ impl ProjectBuilder {
         self
     }
 
-    /// Adds a Landscape with Stages that have no vector. A second call with the same name adds further Stages.
+    /// Adds the Landscape `name`, with one Stage for each name in `stages`. The Stages start without a vector.
+    ///
+    /// Calling this method again with the same `name` adds more Stages to that Landscape.
     pub fn landscape(mut self, name: &str, stages: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.landscapes.entry(name.into()).or_default().extend(stages.into_iter().map(Into::into));
         self
     }
 
-    /// Adds a config with the defaults: it requires approval if its source is a Stage, and none for a template.
+    /// Adds a VectorPromotionConfig that promotes from `source` to `target`, with default settings.
+    ///
+    /// By default, promotions need approval if `source` is a Stage, and need no approval if `source` is a template.
     pub fn config(self, name: &str, source: SourceRef, target: TargetRef) -> Self {
         self.config_with_spec(name, VectorPromotionConfigSpec::new(source, target))
     }
 
-    /// Adds a config that requires approval, whatever its source is.
+    /// Adds a VectorPromotionConfig whose promotions from `source` to `target` always need approval.
     pub fn config_with_approval(self, name: &str, source: SourceRef, target: TargetRef) -> Self {
         let defaults = VectorPromotionConfigSpec::new(source, target);
         self.config_with_spec(name, VectorPromotionConfigSpec { require_approval: Some(true), ..defaults })
     }
 
-    /// Adds a config with any settings.
+    /// Adds a VectorPromotionConfig with the given `spec`, for settings that the other methods do not offer.
     pub fn config_with_spec(mut self, name: &str, spec: VectorPromotionConfigSpec) -> Self {
         self.configs.push(VectorPromotionConfig::new(name, spec));
         self
     }
 
-    /// Creates the objects in `store`, and reconciles each Landscape so that it has its namespace.
+    /// Creates the declared objects in `store`, and reconciles each Landscape once to create the Landscape's namespace.
     ///
-    /// The project's own namespace is created unless it exists. Configs are not reconciled: one whose source or target is
-    /// missing reports that in its condition `Ready` once promotion runs.
+    /// The project's namespace is created too, unless it already exists. Configs are not reconciled here. If a config's
+    /// source or target is missing, the config reports that in its `Ready` condition once the promotion controller
+    /// runs.
     ///
     /// # Errors
-    /// [`ProjectError::Store`] if an object already exists or the store refuses it, and
-    /// [`ProjectError::LandscapeNotReady`] or [`ProjectError::Interrupted`] if a Landscape gets no namespace. The objects
-    /// that were created before the error stay; nothing is ever overwritten.
+    /// [`ProjectError::Store`] if an object already exists or the store rejects an object.
+    /// [`ProjectError::LandscapeNotReady`] or [`ProjectError::Interrupted`] if a Landscape's namespace cannot be set
+    /// up. Objects that were created before the error are not deleted, and existing objects are never overwritten.
     pub async fn create<S: ProjectStore>(self, store: S) -> Result<Project<S>, ProjectError> {
         let mut namespace = Namespace::default();
         namespace.metadata.name = Some(self.name.clone());

@@ -34,11 +34,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Entry::new(&self.name, Arc::new(self.store.clone()), self.ports.clone(), is_dry_run)
     }
 
-    /// Returns which vector each Stage has, and what waits. [`Overview::awaiting_approval`] lists what a user can approve.
+    /// Returns the project's status: the vector of each Stage, and the promotions that are waiting.
+    ///
+    /// Call [`Overview::awaiting_approval`] on the result to list the promotions that need approval.
     ///
     /// # Errors
-    /// [`ProjectError::Store`] if a read fails. What the user may not read is among the [problems](Overview::problems) of the
-    /// result, and so is a project without any objects.
+    /// [`ProjectError::Store`] if a read fails. Missing RBAC permissions and a project without any objects are not
+    /// errors: both are reported in [`Overview::problems`].
     pub async fn status(&self) -> Result<Overview, ProjectError> {
         let mut overview = self.entry(false).promotions().overview(&self.name).await?;
         // Neither of these may look like a project in which nothing waits.
@@ -53,21 +55,28 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(overview)
     }
 
-    /// Approves the `promotion` of this name, and votes for it where a gate counts votes.
+    /// Approves the promotion named `promotion`. If a gate counts votes, the approval also counts as the user's vote.
     ///
-    /// Show the [warnings](Endorsed::warnings) of the result. A dry run returns them before anything is decided.
+    /// Show the result's [warnings](Endorsed::warnings) to the user. To get the warnings before approving, do a dry run
+    /// first.
     ///
     /// # Errors
-    /// - [`ProjectError::ConsentRequired`] if the vector would undo a hotfix, or if it goes through git and its source has rolled it
-    ///   back or is down with it. [`Request::consenting_to`] with its names lets it pass, and so does a comment that has them.
-    /// - [`ProjectError::Promotion`] if the promotion does not exist, has ended, needs no approval or has one already.
-    /// - [`ProjectError::FeatureMissing`] if the Stage has gates, a pushed application or a git target, and this build lacks that.
-    /// - [`ProjectError::Store`] if a request fails. Call again: an approval that was stored is then refused as `AlreadyApproved`.
+    /// - [`ProjectError::ConsentRequired`] if the promotion would undo a hotfix. For a Stage that is released through
+    ///   git, also if the vector is failing or was rolled back in the source stage. To approve anyway, pass the error's
+    ///   `names` to [`Request::consenting_to`], or mention the names in the comment.
+    /// - [`ProjectError::Promotion`] if the promotion does not exist, has ended, needs no approval or is already
+    ///   approved.
+    /// - [`ProjectError::FeatureMissing`] if the Stage has gates, runs a pushed application or is released through git,
+    ///   and this program was built without the matching Cargo feature (`policy`, `push` or `git`).
+    /// - [`ProjectError::Store`] if a request to the store fails. Calling again is safe: if the first call did store
+    ///   the approval, the second call fails with `AlreadyApproved`.
     pub async fn approve(&self, promotion: &str, request: &Request) -> Result<Endorsed, ProjectError> {
         Box::pin(self.entry(request.is_dry_run).approve(promotion, request)).await
     }
 
-    /// Rejects a `promotion` that has not started. The comment is the reason.
+    /// Rejects the promotion named `promotion`, which must not have started yet.
+    ///
+    /// The comment in `request` is recorded as the reason for the rejection.
     ///
     /// # Errors
     /// [`ProjectError::Promotion`] if the promotion does not exist, has started or has ended.
@@ -77,11 +86,15 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(promotions.reject(&key, &request.author.name, &request.comment).await?)
     }
 
-    /// Creates the next promotion of a `config`, for a `vector` of the user's choice, or for a version alone. It passes the same
-    /// gates as any other. If the source has another vector, the config is held until the source changes.
+    /// Promotes a vector of the user's choice, by creating a new promotion for the config named `config`.
+    ///
+    /// `vector` is a full vector reference or just a version. The promotion must pass the same gates as any other
+    /// promotion. If the config's source currently has a different vector, the config creates no automatic promotions
+    /// until the source's vector changes, so that the user's choice is not overwritten.
     ///
     /// # Errors
-    /// [`ProjectError::Promotion`] if the config does not exist or is suspended, or if a version stands for no single vector.
+    /// [`ProjectError::Promotion`] if the config does not exist or is suspended, or if `vector` is a version that does
+    /// not match exactly one known vector.
     pub async fn promote(
         &self,
         config: &str,
@@ -91,10 +104,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Box::pin(self.entry(request.is_dry_run).promote(config, vector, request)).await
     }
 
-    /// Creates the next promotion of the vector of a `promotion` that has failed, was rejected or was superseded.
+    /// Retries a failed, rejected or superseded `promotion`, by creating a new promotion of the same vector.
     ///
     /// # Errors
-    /// [`ProjectError::Promotion`] if it is still live or has succeeded, and the errors of [`promote`](Self::promote).
+    /// [`ProjectError::Promotion`] if the old promotion has not ended yet or has succeeded. Also fails in the same
+    /// cases as [`promote`](Self::promote).
     pub async fn retry(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
         let entry = self.entry(request.is_dry_run);
         let (promotions, key) = (entry.promotions(), entry.reviewed(promotion, request).await?);
@@ -102,12 +116,16 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(Box::pin(retrying).await?)
     }
 
-    /// Takes a Stage back `to` an earlier vector or version, or with `None` to the last one that was not itself rolled back.
-    /// It approves and overrides what the user may, and no hotfix holds it up. The comment is the reason.
+    /// Rolls a Stage back by creating a promotion of an earlier vector.
+    ///
+    /// `to` is the vector or version to return to. With `None`, the Stage returns to its most recent earlier vector
+    /// that was not itself rolled back. The method also approves the promotion and overrides its closed gates, as far
+    /// as the user has permission to. A rollback is allowed even if it undoes a hotfix. The comment in `request` is
+    /// recorded as the reason.
     ///
     /// # Errors
-    /// [`ProjectError::Promotion`] if there is no such vector, or no comment. A right that the user lacks is no error: the result
-    /// names what still holds the promotion.
+    /// [`ProjectError::Promotion`] if there is no vector to return to, or if `request` has no comment. A missing
+    /// permission to approve or override is not an error: the result then shows what the promotion still waits for.
     pub async fn roll_back(
         &self,
         landscape: &str,
@@ -118,10 +136,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Box::pin(self.entry(request.is_dry_run).roll_back(&TargetRef::stage(landscape, stage), to, request)).await
     }
 
-    /// Aborts the vector that is on its way into a Stage, which returns to its active one. The comment is the reason.
+    /// Aborts the rollout that is in progress in a Stage, so that the Stage returns to its active vector.
+    ///
+    /// The comment in `request` is recorded as the reason for the abort.
     ///
     /// # Errors
-    /// [`ProjectError::Policy`] if no vector is on its way, or if there is no comment.
+    /// [`ProjectError::Policy`] if no rollout is in progress, or if `request` has no comment.
     #[cfg(feature = "policy")]
     pub async fn abort(&self, landscape: &str, stage: &str, request: &Request) -> Result<Edited<Stage>, ProjectError> {
         let (policies, stage) =
@@ -130,10 +150,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             .await?)
     }
 
-    /// Begins the aborted rollout of a Stage again, or runs its failed hook again.
+    /// Restarts a Stage's aborted rollout, or reruns the Stage's failed hook (a Job that runs as part of a release).
     ///
     /// # Errors
-    /// [`ProjectError::Policy`] if the Stage has neither, or has not returned to its active vector yet.
+    /// [`ProjectError::Policy`] if the Stage has neither an aborted rollout nor a failed hook, or if the Stage is still
+    /// rolling back to its active vector.
     #[cfg(feature = "policy")]
     pub async fn retry_stage(
         &self,

@@ -6,101 +6,117 @@ use crate::kernel::{Classified, Interrupted, RefusalClass};
 use crate::promotion;
 use crate::store::{Key, StoreError};
 
-/// Why a project was not created, or an operation was not done. [`Classified`] has a class and a code for each.
+/// The error type for creating a project and for all operations of a [`Project`](super::Project).
+///
+/// To handle errors by category, use the [`Classified`] trait, which gives each error a class and a machine-readable
+/// code.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProjectError {
-    /// A request to the store failed.
+    /// A read or write request to the store (on a cluster, the Kubernetes API) failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The reconcile of a Landscape failed.
+    /// Reconciling a new Landscape failed while the builder was creating the project.
     #[error(transparent)]
     Interrupted(#[from] Interrupted),
-    /// A Landscape has no namespace for its Stages.
+    /// The builder created a Landscape, but the namespace for that Landscape's Stages could not be set up.
     #[error("Landscape {landscape} got no namespace: {message}")]
     #[non_exhaustive]
     LandscapeNotReady {
-        /// The Landscape.
+        /// The Landscape whose namespace could not be set up.
         landscape: Key<Landscape>,
-        /// The message of its condition `Ready`.
+        /// The message of the Landscape's `Ready` condition, which explains why the Landscape has no namespace.
         message: String,
     },
-    /// The builder did not declare the Landscape.
+    /// The project has no Landscape with this name, or the Landscape was not declared with the project's builder.
     #[error("Landscape {landscape} is not declared; add it with ProjectBuilder::landscape")]
     #[non_exhaustive]
     UnknownLandscape {
-        /// The Landscape.
+        /// The project and the name of the Landscape that was not found.
         landscape: Key<Landscape>,
     },
-    /// The rules of promotions refuse it.
+    /// The operation breaks a rule for promotions, for example by approving a promotion that has already ended.
     #[error(transparent)]
     Promotion(promotion::Refusal),
-    /// The rules of policies refuse it.
+    /// The operation breaks a rule for stage policies, for example by aborting when no rollout is in progress.
     #[cfg(feature = "policy")]
     #[error(transparent)]
     Policy(crate::policy::Refusal),
-    /// An approval could lose something, and its comment does not name that. Nothing was written.
+    /// The approval has a risk, such as undoing a hotfix, that the approver has not accepted. Nothing was written.
+    ///
+    /// To accept the risk, approve again and pass `names` to [`Request::consenting_to`](super::Request::consenting_to),
+    /// or mention the names in the comment.
     #[error("{message}")]
     #[non_exhaustive]
     ConsentRequired {
-        /// The promotion.
+        /// The promotion that the user tried to approve.
         promotion: Key<VectorPromotion>,
-        /// What the comment has to contain: each hotfix, and the version that the source has rolled back or is down with.
+        /// The names that the approval comment must contain: each hotfix that would be undone, and the promoted version
+        /// if that version is failing or was rolled back in the source stage.
         names: Vec<String>,
-        /// Whether a hotfix is among them.
+        /// Whether the promotion would undo a hotfix. If so, `names` includes that hotfix.
         undoes_hotfix: bool,
-        /// What would be lost, with an example of a comment.
+        /// The error message, which describes each risk and suggests an approval comment that accepts the risks.
         message: String,
     },
-    /// The promotion is a hotfix of what its Stage no longer serves, so no consent helps. The text has the remedy.
+    /// The promotion is a hotfix that was built on a vector which the target Stage no longer runs.
+    ///
+    /// Such a promotion would undo newer changes, so it cannot be approved with any comment. The string is the error
+    /// message, which explains how to rebuild the hotfix.
     #[error("{0}")]
     OutdatedHotfix(String),
-    /// The Stage needs a guard that this build lacks. Nothing was written.
+    /// The safety checks for this Stage need a Cargo feature of `konfidence-sdk` that this program was built without.
+    /// Nothing was written.
     #[error(
         "stage {stage} needs the feature `{feature}` of konfidence-sdk: build this program with it, or use the command line"
     )]
     #[non_exhaustive]
     FeatureMissing {
-        /// The Stage, as `LANDSCAPE/NAME`.
+        /// The Stage that needs the Cargo feature, as `LANDSCAPE/NAME`.
         stage: String,
-        /// The feature.
+        /// The name of the missing Cargo feature: `policy`, `push` or `git`.
         feature: &'static str,
     },
-    /// A push, or the set-up of a project, was not done.
+    /// A push or a hotfix failed, or setting up, detaching or tearing down releases through git failed.
     #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
     #[error(transparent)]
     Push(Box<super::pushes::PushesError>),
-    /// Another updater writes the versions of this Stage, so Konfidence cannot change them. Nothing was written.
+    /// The Stage is read-only, because another tool, such as Flux's image automation, updates its versions in git.
+    /// Konfidence cannot promote to this Stage or roll it back. Nothing was written.
     #[error(
-        "{stage} is read-only, because another updater writes its versions: change them there, or remove the updater's comments and run `konfidence setup`"
+        "{stage} is read-only, because another tool updates its versions in git: change the version with that tool, or \
+         remove the tool's marker comments from the files and run `konfidence setup`"
     )]
     #[non_exhaustive]
     ReadOnly {
-        /// The Stage, as `LANDSCAPE/NAME`.
+        /// The read-only Stage, as `LANDSCAPE/NAME`.
         stage: String,
     },
-    /// No such version of the app waits for the stage. It may have been released, rejected or superseded.
-    #[error("{app} {version} does not wait for {stage}")]
+    /// The requested version of the app is not waiting for promotion to the stage. The version may already have been
+    /// released, rejected or superseded.
+    #[error("{app} {version} is not waiting for promotion to {stage}")]
     #[non_exhaustive]
     NoCandidate {
-        /// The app.
+        /// The name of the app whose version was requested.
         app: String,
-        /// The Landscape.
+        /// The name of the Landscape to which the version was to be promoted.
         stage: String,
-        /// The version that was asked for.
+        /// The requested version, exactly as the caller gave it.
         version: String,
     },
-    /// The version waits, but its code is missing, or is that of an earlier review. Nothing was written.
+    /// The requested version is waiting for promotion, but was given without its approval code (the part after `@`) or
+    /// with the code of an outdated review. Nothing was written.
     #[error(
-        "{version} does not match the current review of {app} for {stage}: read the review again, and approve the version that it names"
+        "{version} does not match the current review of {app} for {stage}, because the approval code is missing or \
+         outdated: read the review again, and approve the version shown there"
     )]
     #[non_exhaustive]
     ReviewChanged {
-        /// The app.
+        /// The name of the app whose version was requested.
         app: String,
-        /// The Landscape.
+        /// The name of the Landscape to which the version was to be promoted.
         stage: String,
-        /// The version that was asked for.
+        /// The requested version, exactly as the caller gave it.
         version: String,
     },
 }

@@ -42,13 +42,14 @@ impl Risk {
             format!("{} {}", if risk.is_hotfix { "replaces" } else { "releases" }, risk.names.join(" and "))
         });
         let remedy = if grave.iter().all(|risk| risk.is_hotfix) {
-            "check that the correction is in it, and name the hotfix in the comment"
+            "check that the new version includes the fix, and name the hotfix in the approval comment"
         } else {
-            "reject it, or name what you accept in the comment"
+            "reject the promotion, or accept the risk by naming each affected version in the approval comment"
         };
         let statements: Vec<_> = grave.iter().map(|risk| &*risk.statement).collect();
-        let message =
-            format!("{}: {remedy}, as in -m '{}'", statements.join("; "), example.collect::<Vec<_>>().join(", "));
+        let risks = statements.join("; ");
+        let example_comment = example.collect::<Vec<_>>().join(", ");
+        let message = format!("{risks}: {remedy}, as in -m '{example_comment}'");
         Some(ProjectError::ConsentRequired { promotion: promotion.clone(), names, undoes_hotfix, message })
     }
 }
@@ -110,8 +111,8 @@ impl Entry<'_> {
         };
         let mut risks = Vec::from_iter(of_source(promotion, &source, target.git.is_some()));
         if target.stage.as_ref().is_some_and(|stage| is_rolled_back(stage, &spec.vector)) {
-            let statement =
-                format!("{}/{} has rolled this vector back before", spec.target.landscape, spec.target.name);
+            let target_stage = format!("{}/{}", spec.target.landscape, spec.target.name);
+            let statement = format!("{target_stage} has rolled this vector back before");
             risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
         }
         let reasons = promotion.value(&OFFER).unwrap_or_default().approval_reasons.into_iter();
@@ -138,21 +139,25 @@ impl Entry<'_> {
 /// The flow only asks that its source has served the vector once.
 fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) -> Option<Risk> {
     let (stage, vector) = (source.stage.as_ref()?, &promotion.spec.vector);
-    let name = format!("{}/{}", promotion.spec.source.landscape.as_ref()?, stage.name_any());
+    let source_stage = format!("{}/{}", promotion.spec.source.landscape.as_ref()?, stage.name_any());
     let version = consent::version_of(vector);
     let failure = Ledger::of(&**stage).entry(vector).and_then(|entry| entry.failure.clone());
     let is_held_as_failing =
         promotion.value(&OFFER).and_then(|offer| offer.shown).is_some_and(|it| it.contains(FAILING));
     let statement = if has_withdrawn(stage, vector) {
-        format!("promotion {} has {version}, which {name} has rolled back", promotion.name_any())
+        format!("promotion {} would release {version}, which {source_stage} has rolled back", promotion.name_any())
     } else if let Some(failure) = failure.filter(|_| stage.spec.vector != *vector) {
-        format!("this vector was failing when {name} last had it: {}", failure.cause)
+        format!("this vector was failing when it was last deployed in {source_stage}: {}", failure.cause)
     } else {
         let ready = condition(&stage.status.as_ref()?.conditions, READY).filter(|_| stage.spec.vector == *vector);
         match ready.filter(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str()) {
-            Some(down) if down.status == "False" => format!("this vector is down in {name} now: {}", down.message),
-            Some(unknown) => format!("this vector cannot be seen in {name} now: {}", unknown.message),
-            None if is_held_as_failing => format!("this vector fails in {name} now"),
+            Some(down) if down.status == "False" => {
+                format!("this vector is down in {source_stage} now: {}", down.message)
+            }
+            Some(unknown) => {
+                format!("the health of this vector in {source_stage} is currently unknown: {}", unknown.message)
+            }
+            None if is_held_as_failing => format!("this vector is currently failing in {source_stage}"),
             None => return None,
         }
     };
@@ -163,18 +168,16 @@ fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) 
 fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option<&DeploymentTarget>) -> Vec<Risk> {
     let (name, stage) = (promotion.name_any(), &promotion.spec.target.name);
     let risk = |hotfix: crate::git::project::ReplacedHotfix| {
-        let (deed, names) = if hotfix.by_newer {
-            (
-                format!(
-                    "replaces the hotfix {} in {stage} by a later version, which has to have the correction",
-                    hotfix.name
-                ),
-                Vec::new(),
-            )
-        } else {
-            (format!("would take the hotfix {} out of {stage}", hotfix.name), vec![hotfix.name])
-        };
-        Risk { statement: format!("promotion {name} {deed}"), names, is_hotfix: true }
+        let crate::git::project::ReplacedHotfix { name: hotfix, by_newer, .. } = hotfix;
+        if by_newer {
+            let statement = format!(
+                "promotion {name} replaces the hotfix {hotfix} in {stage} with a later version; make sure that the \
+                 later version includes the fix"
+            );
+            return Risk { statement, names: Vec::new(), is_hotfix: true };
+        }
+        let statement = format!("promotion {name} would take the hotfix {hotfix} out of {stage}");
+        Risk { statement, names: vec![hotfix], is_hotfix: true }
     };
     crate::git::project::replaced_hotfixes(target, source, &promotion.spec.vector).into_iter().map(risk).collect()
 }

@@ -1,17 +1,18 @@
-//! The entry of the SDK: a [`Project`], and what users do in it.
+//! The SDK's entry point: [`Project`], with a method for each user operation, such as approve or roll back.
 //!
-//! [`Project::open`] needs a store and a name. [`Project::builder`] also declares the templates, Landscapes, Stages and configs, as
-//! a folder of manifests would. The [front page](crate) has an example.
+//! [`Project::open`] opens an existing project, given a store and the project's name. [`Project::builder`] creates a
+//! new project with its templates, Landscapes, Stages and configs, as applying a folder of manifests would. The
+//! [crate documentation](crate) has an example.
 //!
-//! | file | says |
+//! | source file or folder | contents |
 //! |---|---|
-//! | `entry` `request` `error` | what a program calls, with which arguments, and what it gets back |
-//! | `guards` | what an approver has to know, and what needs their consent |
-//! | `releases` | how an approval becomes a vote, and how a rollback passes its gates |
-//! | `rehearsal` | the store of a dry run |
-//! | `operations` `pushes` | the push of an application |
-//! | `git` | the push, the set-up and the end of a project that is released through git |
-//! | `versions` | which versions each stage has, and what a candidate would change |
+//! | `entry` `request` `error` | the methods of `Project`, their options and their errors |
+//! | `guards` | the checks before an approval: warnings, and risks that the approver must accept explicitly |
+//! | `releases` | counting an approval as a vote at a gate, and overriding gates for a rollback |
+//! | `rehearsal` | the store for dry runs, which keeps all writes in memory |
+//! | `operations` `pushes` | `konfidence push` for pushed applications |
+//! | `git` | `konfidence push`, `setup` and `teardown` for projects that are released through git |
+//! | `versions` | the versions in each stage, and what promoting a candidate would change |
 //! | `schema` | the JSON schema of `konfidence.yaml` |
 
 mod builder;
@@ -64,7 +65,9 @@ use crate::kernel::{Reader, domain_store};
 use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, Patch, StoreError};
 
 domain_store! {
-    /// The kinds that the operations of a [`Project`] read and write. `MemoryStore` and `KubeStore` have all kinds.
+    /// A store for all Kubernetes resource kinds that the operations of a [`Project`] read and write.
+    ///
+    /// `MemoryStore` and `KubeStore` both implement this trait.
     pub trait ReleaseStore:
         Namespace, Landscape, VectorTemplate, Stage, VectorPromotion, VectorPromotionConfig, StagePolicy, GateRecord,
         VectorActivation, Job, ConfigMap, PushedTemplate, DeliveredStage, DeploymentTarget
@@ -72,7 +75,10 @@ domain_store! {
 
 #[cfg(feature = "mock")]
 konfidence_sdk_core::overlay! {
-    /// A memory store with some kinds mocked, for injecting one error into a [`Project`]. Put it into an `Arc` to open one.
+    /// A `MemoryStore` in which individual resource kinds can be replaced by mocks, so that a test can make a specific
+    /// request of a [`Project`] fail.
+    ///
+    /// Wrap the store in an `Arc` before you pass it to [`Project::open`].
     ///
     /// ```
     /// use konfidence_sdk::project::{Project, ProjectError, ProjectOverlay, Request};
@@ -103,7 +109,10 @@ konfidence_sdk_core::overlay! {
     }
 }
 
-/// A store of the kinds of a project, whose clones share their objects. Every such store implements it.
+/// A store for the resource kinds that are needed to create or open a [`Project`].
+///
+/// All clones of the store must see the same objects. The trait is implemented automatically for every type that meets
+/// its bounds.
 pub trait ProjectStore:
     ObjectStore<Namespace>
     + ObjectStore<VectorTemplate>
@@ -126,10 +135,12 @@ impl<S> ProjectStore for S where
 {
 }
 
-/// A project in a store of type `S`, and all that users do in it.
+/// A project whose objects are in a store of type `S`, with a method for each user operation.
 ///
-/// Each operation has all its guards inside, for every way of deploying. The command line and the API call the same ones. They write
-/// decisions; the controllers, or a [`Runner`](crate::kernel::Runner) in the same process, carry those out.
+/// Each method runs all safety checks for its operation, both for releases through git and for applications that
+/// Konfidence deploys. The command line and the HTTP API call these same methods. A method only records the user's
+/// decision in the store. The controllers, or a [`Runner`](crate::kernel::Runner) in the same process, then carry the
+/// decision out.
 #[derive(Clone, Debug)]
 pub struct Project<S = ()> {
     name: String,
@@ -152,53 +163,55 @@ impl fmt::Debug for Ports {
 }
 
 impl Project {
-    /// Begins the declaration of a project whose namespace is `name`.
+    /// Returns a builder for a new project. `name` is both the project's name and its namespace.
     pub fn builder(name: impl Into<String>) -> ProjectBuilder {
         ProjectBuilder::new(name.into())
     }
 }
 
 impl<S: ProjectStore> Project<S> {
-    /// Returns the project whose namespace is `name`. Nothing is read yet.
+    /// Opens the existing project in the namespace `name`. This call does not read from `store`.
     ///
-    /// For a cluster, the store is `konfidence_kube::store::KubeStore::direct(client)`.
+    /// To work on a real cluster, pass `konfidence_kube::store::KubeStore::direct(client)` as `store`.
     pub fn open(store: S, name: impl Into<String>) -> Self {
         let ports = Ports { clock: Arc::new(SystemClock), events: Arc::new(NoEvents) };
         Self { name: name.into(), store, namespaces: BTreeMap::new(), ports }
     }
 
-    /// Replaces the system clock.
+    /// Makes the project's operations read the time from `clock` instead of the system clock.
     #[must_use]
     pub fn with_clock(mut self, clock: Arc<dyn Clock>) -> Self {
         self.ports.clock = clock;
         self
     }
 
-    /// Has the operations emit Kubernetes events to `events`.
+    /// Makes the project's operations send their Kubernetes events to `events`. By default, no events are sent.
     #[must_use]
     pub fn with_events(mut self, events: Arc<dyn EventSink>) -> Self {
         self.ports.events = events;
         self
     }
 
-    /// Returns the store that holds the project.
+    /// Returns the store that contains the project's objects.
     pub fn store(&self) -> &S {
         &self.store
     }
 
-    /// Returns the key that a Stage of this name has in a Landscape of the project.
+    /// Returns the key (namespace and name) of the Stage `name` in `landscape`, without checking that the Stage exists.
     ///
     /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if the builder did not declare the Landscape. A project that was opened knows none.
+    /// [`ProjectError::UnknownLandscape`] if the Landscape was not declared with [`ProjectBuilder::landscape`]. This
+    /// method therefore always fails for a project from [`Project::open`].
     pub fn stage(&self, landscape: &str, name: &str) -> Result<Key<Stage>, ProjectError> {
         let unknown = || ProjectError::UnknownLandscape { landscape: Key::new(&self.name, landscape) };
         Ok(Key::new(self.namespaces.get(landscape).ok_or_else(unknown)?, name))
     }
 
-    /// Makes `vector` the latest vector of a template, as a build pipeline does.
+    /// Sets `vector` as the latest vector in the status of the VectorTemplate `template`, as a CI build would.
     ///
     /// # Errors
-    /// [`ProjectError::Store`] if the template does not exist, or if another writer changes it at the same time.
+    /// [`ProjectError::Store`] if the template does not exist, or if another client updates the template at the same
+    /// time.
     pub async fn publish(&self, template: &str, vector: &str) -> Result<(), ProjectError> {
         let key = Key::<VectorTemplate>::new(&self.name, template);
         let template = existing(&self.store, &key).await?;
@@ -209,10 +222,11 @@ impl<S: ProjectStore> Project<S> {
         Ok(())
     }
 
-    /// Returns the vector of a Stage, or `None` while nothing has been promoted to it.
+    /// Returns the vector that a Stage should run (its `spec.vector`), or `None` before the Stage's first promotion.
     ///
     /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if the Landscape has no namespace, and [`ProjectError::Store`] if the Stage does not exist.
+    /// [`ProjectError::UnknownLandscape`] if the Landscape does not exist or has no namespace yet, and
+    /// [`ProjectError::Store`] if the Stage does not exist.
     pub async fn vector(&self, landscape: &str, stage: &str) -> Result<Option<String>, ProjectError> {
         let key = match self.stage(landscape, stage) {
             Ok(key) => key,

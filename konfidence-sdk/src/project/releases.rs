@@ -16,7 +16,10 @@ use crate::kernel::{Classified, Reconciler, RefusalClass};
 use crate::promotion::{Promotions, Refusal, RollbackRequest};
 use crate::store::Key;
 
-/// The operations of promotions and policies over the same objects, without the guards of [`Project`](super::Project).
+/// Lower-level approve and rollback operations that handle both the promotion and its Stage's gates.
+///
+/// Unlike [`Project`](super::Project), this type runs no safety checks. For example, it does not refuse an approval
+/// that would undo a hotfix.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(feature = "policy"), allow(unreachable_pub, reason = "it is public with policies"))]
 pub struct Releases<'a> {
@@ -25,22 +28,25 @@ pub struct Releases<'a> {
     pub(super) policies: &'a Reconciler<Policies>,
 }
 
-/// A promotion after a user has done for it what they may.
+/// The result of an approval or a rollback: the promotion, what the user's request changed, and any warnings.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Endorsed {
-    /// The promotion.
+    /// The promotion that was approved, or that was created for the rollback.
     pub promotion: Arc<VectorPromotion>,
-    /// Whether the user's approval or vote is new.
+    /// Whether this call recorded a new approval or vote. `false` if the user had already voted for the promotion.
     pub changed: bool,
-    /// Why the approval did not count as a vote too.
+    /// The reason why the approval was recorded, but did not also count as a vote at the Stage's approval gate.
+    ///
+    /// `None` if the vote counted, or if no gate counts votes.
     pub uncounted: Option<String>,
-    /// Names of the gates that were overridden.
+    /// The names of the closed gates that were overridden in the user's name to let a rollback through.
     pub overridden: Vec<String>,
-    /// The gates that still hold it.
+    /// The gates that are still closed and keep the promotion from starting.
     #[cfg(feature = "policy")]
     pub closed: Vec<GateState>,
-    /// What the approver has to know: that a Stage has rolled the vector back or is down with it, or that it replaces a hotfix.
+    /// Warnings to show to the user, for example that the vector is failing or was rolled back in some Stage, or that
+    /// the vector replaces a hotfix.
     pub warnings: Vec<String>,
 }
 
@@ -117,18 +123,22 @@ impl<'a> Releases<'a> {
     /// How long the overrides of a rollback last. They also cover its deployment.
     const OVERRIDE: konfidence_types::GoDuration = konfidence_types::GoDuration::from_secs(3600);
 
-    /// Combines the two.
+    /// Creates the operations from the reconcilers for promotions and for policies. Both reconcilers must use the same
+    /// store.
     pub fn new(promotions: &'a Reconciler<Promotions>, policies: &'a Reconciler<Policies>) -> Self {
         Self { promotions, policies }
     }
 
-    /// Approves a promotion if it requires that, and votes for it if a gate counts votes (G25).
+    /// Approves the promotion `key` if it needs approval, and adds the vote of `author` if a gate counts votes.
     ///
-    /// It does not protect a hotfix, as [`Project::approve`](super::Project::approve) does.
+    /// If `reviewed` is given, the promotion must be for that vector. Unlike
+    /// [`Project::approve`](super::Project::approve), this method does not check whether the promotion would undo a
+    /// hotfix.
     ///
     /// # Errors
     ///
-    /// If neither is possible, the refusal of the vote, or else that of the approval.
+    /// Fails if neither an approval nor a vote can be recorded. The error explains why the vote was refused or, if no
+    /// gate counts votes, why the approval was refused.
     pub async fn approve(
         self,
         key: &Key<VectorPromotion>,
@@ -139,11 +149,15 @@ impl<'a> Releases<'a> {
         self.endorse(key, reviewed, author, comment).await.map_err(ProjectError::into_cause)
     }
 
-    /// Creates the rollback of a Stage, and approves and overrides what `author` may (G30).
+    /// Rolls `stage` back by creating a promotion of an earlier vector.
+    ///
+    /// The method also approves that promotion and overrides its closed gates, as far as `author` has permission to. If
+    /// `from` is given, the Stage must currently be set to that vector.
     ///
     /// # Errors
     ///
-    /// Those of [`Reconciler::roll_back`]. A right that `author` lacks is no error: the result names what is still missing.
+    /// Fails in the same cases as [`Reconciler::roll_back`]. A missing permission to approve or override is not an
+    /// error: the result then shows what the promotion still waits for.
     pub async fn roll_back(
         self,
         stage: &StageName,
@@ -156,11 +170,11 @@ impl<'a> Releases<'a> {
         self.roll_back_to(stage, &request, author, reason).await
     }
 
-    /// Rolls back as [`roll_back`](Self::roll_back) does, to the vector that `request` asks for (D102).
+    /// Rolls `stage` back like [`roll_back`](Self::roll_back), but lets `request` choose the vector to return to.
     ///
     /// # Errors
     ///
-    /// Those of [`Reconciler::roll_back_to`].
+    /// Fails in the same cases as [`Reconciler::roll_back_to`].
     pub async fn roll_back_to(
         self,
         stage: &StageName,

@@ -7,7 +7,7 @@ use konfidence_types::policy::Author;
 
 use crate::promotion::Snapshot;
 
-/// The user of an operation of a [`Project`](super::Project), and its options.
+/// The user who requests an operation on a [`Project`](super::Project), and options such as a comment or a dry run.
 ///
 /// ```
 /// use konfidence_sdk::project::Request;
@@ -27,37 +27,49 @@ pub struct Request {
 }
 
 impl Request {
-    /// Begins a request of `user`, which is recorded as given. On a cluster it has to be the name that the API server has for the
-    /// caller, such as `system:serviceaccount:shop:bot`.
+    /// Creates a request on behalf of `user`. The name is recorded exactly as given.
+    ///
+    /// On a cluster, `user` must be the username with which the caller authenticates to the API server, such as
+    /// `system:serviceaccount:shop:bot`.
     pub fn by(user: impl Into<String>) -> Self {
         Author::new(user, Vec::new()).into()
     }
 
-    /// Sets the user's groups, for gates that count the votes of groups.
+    /// Sets the groups that the user belongs to. Gates that only count votes from certain groups check this list.
     pub fn in_groups(mut self, groups: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.author.groups = groups.into_iter().map(Into::into).collect();
         self
     }
 
-    /// Sets the comment or the reason, which all users can read. An abort and a rollback need one.
+    /// Sets the comment or reason that is stored with the operation, and that all users of the project can read.
+    ///
+    /// Aborts and rollbacks require a comment.
     pub fn comment(self, text: impl Into<String>) -> Self {
         Self { comment: text.into(), ..self }
     }
 
-    /// Refuses an operation on a promotion unless that has this vector, and an operation on a Stage unless that still asks for it.
+    /// Makes the operation fail unless it applies to `vector`, the vector that the user has reviewed.
     ///
-    /// For a promotion and for a rollback, the version alone is enough.
+    /// For an operation on a promotion, the promotion must be for `vector`. For an operation on a Stage, the Stage's
+    /// `spec.vector` must still be `vector`. Operations on a promotion, and rollbacks, also accept just the version,
+    /// such as `1.4.0`, instead of the full vector reference.
     pub fn reviewed(self, vector: impl Into<String>) -> Self {
         Self { reviewed: Some(vector.into()), ..self }
     }
 
-    /// Has an approval or the retry of a Stage accept the findings of the impact that have this hash.
+    /// Accepts the findings of an impact analysis (the report of what a deployment would break), so that these findings
+    /// do not stop the release.
+    ///
+    /// `hash` identifies the set of findings that the user has seen. This option applies to approvals and to
+    /// `Project::retry_stage`.
     pub fn accepting(self, hash: impl Into<String>) -> Self {
         Self { accepted: Some(hash.into()), ..self }
     }
 
-    /// Has an approval consent to what [`ProjectError::ConsentRequired`](super::ProjectError::ConsentRequired) has named, such as
-    /// the loss of the hotfix `api=1.4.1`. The names are added to the stored comment, so that all users can read them.
+    /// Accepts the risks of an approval, such as undoing the hotfix `api=1.4.1`.
+    ///
+    /// Pass the `names` from the error [`ProjectError::ConsentRequired`](super::ProjectError::ConsentRequired). The
+    /// names are appended to the stored approval comment, so that all users can see what was accepted.
     pub fn consenting_to(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.consent.extend(names.into_iter().map(Into::into));
         self
@@ -72,12 +84,19 @@ impl Request {
         }
     }
 
-    /// With `true`, the operation returns what it would return, and writes nothing. The cluster's RBAC and admission are not asked.
+    /// Turns the operation into a dry run if `is_dry_run` is `true`: it returns its usual result, but writes nothing.
+    ///
+    /// A dry run sends no write request to the cluster, so it does not test RBAC permissions or admission policies for
+    /// the writes.
     pub fn dry_run(self, is_dry_run: bool) -> Self {
         Self { is_dry_run, ..self }
     }
 
-    /// Refuses to create a promotion unless `is_unchanged` accepts its flow, as that is read before the write.
+    /// Adds a precondition to promoting and retrying: the new promotion is only created if `is_unchanged` returns
+    /// `true`.
+    ///
+    /// The callback receives the state of the flow as read just before the write. Use it to check that the flow has not
+    /// changed since the user looked at it.
     pub fn only_if(self, is_unchanged: impl Fn(&Snapshot) -> bool + Send + Sync + 'static) -> Self {
         Self { is_unchanged: Arc::new(is_unchanged), ..self }
     }

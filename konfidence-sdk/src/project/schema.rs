@@ -6,7 +6,10 @@ use crate::application::Config;
 use crate::git::project::Project;
 use crate::git::project::internal::Apps;
 
-/// Returns the JSON schema of `konfidence.yaml`. With the key `git`, a file has the fields of that way of deploying.
+/// Returns the JSON schema of `konfidence.yaml`.
+///
+/// The schema covers both forms of the file. A file with the key `git` is validated as a project that is released
+/// through git, and any other file as a pushed application.
 pub fn file_schema() -> Value {
     // Editors know this draft best.
     let mut generator = schemars::generate::SchemaSettings::draft07().into_generator();

@@ -96,7 +96,7 @@ fn d290_a_plain_flow_only_warns_of_a_rolled_back_vector() {
         bakery.roll_back("eu", "dev", None, &anna).await.unwrap();
         run().await;
         let approved = bakery.approve("to-prod-2", &anna).await.unwrap();
-        assert_eq!(approved.warnings, ["promotion to-prod-2 has 2, which eu/dev has rolled back"]);
+        assert_eq!(approved.warnings, ["promotion to-prod-2 would release 2, which eu/dev has rolled back"]);
     });
 }
 

@@ -26,10 +26,12 @@ const ADOPTION_WAIT: usize = 90;
 
 #[doc(hidden)]
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Returns which apps are new, changed or gone.
+    /// Compares the apps found in the repository (`expansion`) with the project's Stages in the cluster, and returns
+    /// which Stages are new, changed or no longer in the repository.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] if another project writes one of their fields, as far as the user may read that.
+    /// [`ProjectError::Push`] if another project already writes one of the apps' version fields. Only projects that the
+    /// user may read are checked.
     pub async fn compare_apps(&self, expansion: &Expansion<'_>) -> Result<Changes, ProjectError> {
         let entry = self.entry(false);
         let landscapes = entry.landscapes().await?;
@@ -42,10 +44,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(changes)
     }
 
-    /// Returns the same for a checkout, without a look at the clusters. Apps that will join by themselves do not count as new.
+    /// Compares the apps in a local checkout with the project's Stages, like [`compare_apps`](Self::compare_apps).
+    ///
+    /// This method reuses the Argo CD and Flux objects that the last setup found, instead of searching the stages'
+    /// clusters. Apps that the controllers will add to the project automatically are not reported as new.
     ///
     /// # Errors
-    /// Those of [`compare_apps`](Self::compare_apps).
+    /// Fails in the same cases as [`compare_apps`](Self::compare_apps).
     pub async fn compare_checkout(&self, mut expansion: Expansion<'_>) -> Result<Changes, ProjectError> {
         let entry = self.entry(false);
         let landscapes = entry.landscapes().await?;
@@ -62,10 +67,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(changes)
     }
 
-    /// Applies the `common` objects and those of each app, and waits until each Stage has its first vector.
+    /// Applies the project-wide objects in `common` and each app's objects, then waits until each Stage has read its
+    /// current versions from git.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] if a controller does not answer. A second call goes on where the first has ended.
+    /// [`ProjectError::Push`] if waiting for a controller times out. Call the method again to finish the setup.
     pub async fn set_up_apps(
         &self,
         expansion: &Expansion<'_>,
@@ -130,8 +136,13 @@ impl Entry<'_> {
         for PlannedStage { landscape, key, .. } in stages.iter().filter(|stage| !stage.is_held) {
             let mut seconds = 0..ADOPTION_WAIT;
             while let Some(empty) = self.store.get_live(key).await?.filter(|stored| stored.spec.vector.is_empty()) {
-                let remedy = InGit::of(&*empty).fault.unwrap_or("check that the controllers run the domain git".into());
-                let why = format!("{landscape}/{} has not adopted what git has: {remedy}", key.name());
+                let remedy = InGit::of(&*empty)
+                    .fault
+                    .unwrap_or("check that the controllers are running with the git domain enabled".into());
+                let why = format!(
+                    "timed out waiting for Stage {landscape}/{} to read its current versions from git: {remedy}",
+                    key.name()
+                );
                 seconds.next().ok_or(PushesError::TimedOut(why))?;
                 host.pause(Duration::from_secs(1)).await;
             }

@@ -42,7 +42,10 @@ impl Patience {
 }
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Ends the releases of a Stage through git, and deletes the Stage. Git, any open pull request and the pods stay as they are.
+    /// Stops releasing to a Stage through git, by deleting the Stage and its DeploymentTarget.
+    ///
+    /// The Stage of an app also loses its config. The git repository, any open pull request and the running pods are
+    /// not changed.
     ///
     /// # Errors
     /// [`ProjectError::Push`] if the Stage is not released through git.
@@ -107,5 +110,5 @@ fn assembled(template: &VectorTemplate) -> Option<&str> {
 fn not_assembled(template: &VectorTemplate) -> String {
     let ready = template.status.as_ref().and_then(|status| condition(&status.conditions, "Ready"));
     let why = ready.map_or("check that Konfidence was installed with --git and --registry", |ready| &ready.message);
-    format!("no vector with these versions was assembled: {why}")
+    format!("the controllers have not assembled a vector with the requested versions: {why}")
 }

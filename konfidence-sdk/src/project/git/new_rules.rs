@@ -27,7 +27,11 @@ fn rules(target: &GitTarget, config: Option<&VectorPromotionConfig>) -> (GitFlow
 
 #[doc(hidden)]
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Returns a sentence about each version that a set-up with `file` would offer again.
+    /// Lists the waiting versions that are affected because `file` changes their target stage's source, approval or
+    /// pull request settings.
+    ///
+    /// After the setup, each such version becomes a candidate again under the new settings. The result has one message
+    /// for each version.
     ///
     /// # Errors
     /// [`ProjectError::Store`] if a read fails.
@@ -59,9 +63,20 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             let newest = self.candidates(stage, landscape).await?.into_iter().next();
             let waiting = self.uncommitted(stage, landscape).await?.into_iter().chain(newest);
             let is_first = target.app.is_some() && rules(target, None).0.source.is_none();
-            let fate =
-                if is_first { "which will follow no other stage" } else { "and is offered again under the new rules" };
-            sentences.extend(waiting.map(|review| format!("{} waits for {landscape}, {fate}", review.title)));
+            sentences.extend(waiting.map(|review| {
+                let version = review.title;
+                if is_first {
+                    format!(
+                        "{version} is waiting for promotion to {landscape}, but after this setup {landscape} will have \
+                         no source stage"
+                    )
+                } else {
+                    format!(
+                        "{version} is waiting for promotion to {landscape}, and will become a candidate again under \
+                         the stage's new rules"
+                    )
+                }
+            }));
         }
         sentences.dedup();
         Ok(sentences)

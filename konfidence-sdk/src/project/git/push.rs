@@ -56,9 +56,11 @@ impl Entry<'_> {
         };
         for (name, left_out) in choices.left_out.iter().filter(|(name, _)| !wanted.contains_key(*name)) {
             let Some(version) = versions.get(name).filter(|it| !left_out.has(&it.to_string())) else { continue };
-            let cause = "because the first stage has replaced its last one";
-            host.notify(Notice::Line(format!("note: {name} stays at {version} until it has a new version, {cause}")))
-                .await?;
+            let note = format!(
+                "note: {name} stays at {version} until it gets a new version, because its latest version was aborted, \
+                 rolled back or replaced by a hotfix in the first stage"
+            );
+            host.notify(Notice::Line(note)).await?;
         }
         let outcome = if is_served { PushOutcome::AlreadyServed } else { PushOutcome::Published };
         Ok(PushReport { vector, outcome, pushed: None })
@@ -88,7 +90,7 @@ async fn resolve(
 ) -> Result<Wanted, PushesError> {
     let has_more = request.stage.is_some() || request.version.is_some() || !request.forgotten_images.is_empty();
     if request.images.is_empty() || has_more || request.leaves_tags {
-        let remedy = "give only --image COMPONENT=TAG, with --wait, --dry-run or --allow-rolled-back";
+        let remedy = "give only --image COMPONENT=TAG, optionally with --wait, --dry-run or --allow-rolled-back";
         return Err(PushesError::Invalid(format!("this project is released through git: {remedy}")));
     }
     let ((registry, logins), mut wanted) = (host.registry(), Wanted::new());
@@ -114,9 +116,9 @@ fn require_consent(choices: &Choices, wanted: &Wanted, request: &PushRequest) ->
     match wanted.iter().find(is_rolled_back).filter(|_| !request.allows_rolled_back) {
         None => Ok(()),
         Some((name, version)) => Err(PushesError::Refused(format!(
-            "the first stage has gone back from {name} {}, by a rollback or a hotfix: push a correction with --image {name}=TAG, or \
-             confirm it with --allow-rolled-back; nothing was pushed",
-            version.split('@').next().unwrap_or_default()
+            "{name} {tag} was rolled back or replaced by a hotfix in the first stage: push a fixed version with \
+             --image {name}=TAG, or pass --allow-rolled-back to release {tag} again; nothing was pushed",
+            tag = version.split('@').next().unwrap_or_default()
         ))),
     }
 }

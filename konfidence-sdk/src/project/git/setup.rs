@@ -17,16 +17,22 @@ use crate::store::Key;
 /// The label of a flow that is not held yet, and needs an approval until it is. A second run goes on from there.
 const UNFINISHED: &str = "konfidence.cloud/setting-up";
 
-/// What [`Project::set_up`] and [`Project::set_up_git`] need of the program that runs them. An error of its own goes into [`PushesError::Host`].
+/// The cluster access and the timer that the calling program must provide to [`Project::set_up`] and
+/// [`Project::set_up_git`].
+///
+/// Implementations wrap their own errors in [`PushesError::Host`].
 #[allow(async_fn_in_trait, reason = "the entry is generic, so its future is `Send` if those of the host are")]
 pub trait SetupHost {
-    /// Applies an object of any kind, as `kubectl apply --server-side` does. A field that an earlier call had is removed.
+    /// Applies a Kubernetes object of any kind, as `kubectl apply --server-side` does.
+    ///
+    /// A field that an earlier call set, and that `object` no longer contains, must be removed from the stored object.
     async fn apply(&self, object: &Value) -> Result<(), PushesError>;
 
-    /// Returns the user, as the cluster knows them.
+    /// Returns the current user's name and groups, as authenticated by the Kubernetes API server.
     async fn author(&self) -> Result<Author, PushesError>;
 
-    /// Waits between two looks at the store.
+    /// Sleeps for `duration`. The setup calls this method between polls while it waits for the controllers or for a
+    /// cluster.
     async fn pause(&self, duration: Duration);
 }
 
@@ -37,13 +43,19 @@ fn unfinished(mut flow: Value) -> Value {
 }
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Sets up the project that `file` describes, as `konfidence setup` does, and returns a line for each flow that it has held.
+    /// Sets up a project whose `konfidence.yaml` lists `components`, as `konfidence setup` does.
     ///
-    /// `versions` has what git has for each stage, in their order. `objects` are [those of the file](File::objects), and the Secret.
-    /// The controllers have to run.
+    /// `file` is the parsed `konfidence.yaml`. `versions` contains the versions that are currently in git for each
+    /// stage, in the order of the file's stages. `objects` are the Kubernetes objects
+    /// [generated from the file](File::objects), plus the Secret with the git credentials. The controllers must be
+    /// running.
+    ///
+    /// The setup releases nothing: each new stage keeps its current versions until its source gets a new vector. The
+    /// result has one message for each such stage, and a warning if a stage has no active vector yet.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] if a controller has not answered within a minute. A second call goes on where the first has ended.
+    /// [`ProjectError::Push`] if a controller does not respond within a minute. Call the method again to finish the
+    /// setup.
     pub async fn set_up_git(
         &self,
         file: &File,
@@ -52,7 +64,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         host: &impl SetupHost,
     ) -> Result<Vec<String>, ProjectError> {
         if file.name != self.name || versions.is_empty() || versions.len() != file.stages.len() {
-            let why = format!("the set-up of {} needs its own file, and the versions of each stage", self.name);
+            let why = format!(
+                "setting up the project {} needs that project's konfidence.yaml, and one set of versions for each of \
+                 its stages",
+                self.name
+            );
             return Err(PushesError::Invalid(why).into());
         }
         let entry = self.entry(false);
@@ -71,7 +87,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
                 }
                 let vector = stored.map(|stored| stored.spec.vector.clone()).filter(|vector| !vector.is_empty());
                 Box::pin(entry.hold(&name, &key, &vector.unwrap_or_else(|| vector_of(versions)), host)).await?;
-                lines.push(format!("{} keeps what git has until its source gets a new vector", stage.name));
+                lines.push(format!(
+                    "stage {} keeps its current versions in git until its source gets a new vector",
+                    stage.name
+                ));
             }
             host.apply(&file.flow(stage)).await?;
             keys.push(key);
@@ -79,8 +98,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let mut patience = Patience::default();
         for key in keys {
             while entry.store.get_live(&key).await?.and_then(|it| it.status.clone()?.active).is_none() {
-                let why = "is not active yet, so a release could not be reverted; see `konfidence status`";
-                match patience.spend(format!("warning: {} {why}", key.name())) {
+                let why = format!(
+                    "warning: stage {} has no active vector yet, so a failed release could not be reverted; see \
+                     `konfidence status`",
+                    key.name()
+                );
+                match patience.spend(why) {
                     Ok(pause) => host.pause(pause).await,
                     Err(warning) => return Ok([lines, vec![warning.to_string()]].concat()),
                 }
@@ -129,7 +152,7 @@ impl Entry<'_> {
         }
     }
 
-    /// Promotes the vector that the stage runs, which holds its flow against the source's present one (P52).
+    /// Promotes the stage's current vector, so that the setup does not release the source's newer one (P52).
     async fn hold(
         &self,
         flow: &str,
@@ -154,8 +177,12 @@ impl Entry<'_> {
         // The next flow can be held only against a vector that its source has.
         let mut patience = Patience::default();
         while self.store.get_live(stage).await?.is_none_or(|stage| stage.spec.vector.is_empty()) {
-            let why = "has not got its first vector: see `konfidence status`, and run this again";
-            host.pause(patience.spend(format!("{} {why}", stage.name()))?).await;
+            let why = format!(
+                "timed out waiting for stage {} to get its first vector: see `konfidence status`, and run \
+                 `konfidence setup` again",
+                stage.name()
+            );
+            host.pause(patience.spend(why)?).await;
         }
         Ok(())
     }

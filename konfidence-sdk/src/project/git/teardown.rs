@@ -20,18 +20,22 @@ use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::store::{Key, Namespace, Object, ObjectStore, Precondition, Query, StoreError};
 
-/// What [`Project::tear_down`] needs of the program that runs it.
+/// The cluster access that the calling program must provide to [`Project::tear_down`], in addition to [`SetupHost`].
 #[allow(async_fn_in_trait, reason = "the entry is generic, so its future is `Send` if those of the host are")]
 pub trait TeardownHost: SetupHost {
-    /// Deletes the `Role`, `RoleBinding`, `ClusterRole` or `ClusterRoleBinding` of this name, if it exists. Without a
-    /// namespace, it is deleted wherever it exists.
+    /// Deletes the RBAC object `name`, and succeeds if the object does not exist.
+    ///
+    /// `kind` is `Role`, `RoleBinding`, `ClusterRole` or `ClusterRoleBinding`. If `namespace` is `None`, delete the
+    /// cluster-scoped object or, for a namespaced kind, the objects with this name in all namespaces.
     async fn delete_rbac(&self, kind: &str, namespace: Option<&str>, name: &str) -> Result<(), PushesError>;
 }
 
-/// What the end of a project deletes. Show it to the admin, and pass it to [`Project::tear_down`].
+/// The list of objects that tearing down a project will delete.
+///
+/// Get it from [`Project::plan_teardown`], show its summary to the admin, and then pass it to [`Project::tear_down`].
 #[non_exhaustive]
 pub struct TeardownPlan {
-    /// A sentence about each thing that is deleted, and about what stays.
+    /// Lines to show to the admin: what the teardown deletes, what it keeps, and which credentials to revoke by hand.
     pub summary: Vec<String>,
     project: String,
     /// The namespaces that the set-up has made for the stages, with the names of their Landscapes.
@@ -42,7 +46,10 @@ pub struct TeardownPlan {
 }
 
 impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
-    /// Returns what ending this project would delete. The controllers are the Helm `release` in `namespace`.
+    /// Works out what tearing down this project would delete, without changing anything.
+    ///
+    /// `namespace` and `release` are the namespace and the name of the Helm release that installed Konfidence's
+    /// controllers.
     ///
     /// # Errors
     /// [`ProjectError::Push`] if the project is not released through git, and [`ProjectError::Store`] if a read fails.
@@ -54,9 +61,10 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         let namespaces = entry.store.list_live(&Query::<Namespace>::all()).await?.items;
         let allowed = namespaces.iter().find(|own| own.name_any() == *project).and_then(|own| own.value(&GIT_ACCESS));
         if allowed.is_none() && secret.is_none() {
-            return Err(
-                PushesError::NotFound(format!("no project {project} is released through git: check its name")).into()
-            );
+            return Err(PushesError::NotFound(format!(
+                "found no project named {project} that is released through git: check the name"
+            ))
+            .into());
         }
         let offered = namespaces.iter().filter(|other| other.labels().get(label::ADOPTABLE_BY) == Some(project));
         let stages = offered.map(|other| other.name_any()).filter_map(|name| {
@@ -82,30 +90,43 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         }
 
         let mut summary =
-            vec![format!("it deletes the Stages, flows and gates of {project}, and closes its pull requests")];
-        summary.extend(stages.keys().map(|name| format!("it deletes the namespace {name}")));
-        summary.push(format!("it deletes the ClusterRole {observer}, and the roles for refreshing"));
+            vec![format!("teardown deletes the Stages, flows and gates of {project}, and closes its pull requests")];
+        summary.extend(stages.keys().map(|name| format!("teardown deletes the namespace {name}")));
+        summary.push(format!(
+            "teardown deletes the ClusterRole {observer}, and the Roles that let the controllers refresh Applications \
+             and HelmReleases"
+        ));
         summary.push(match secret {
-            Some(_) => format!("it deletes the Secret {key}; revoke its token at the git host"),
+            Some(_) => format!(
+                "teardown deletes the Secret {key}; revoke the git token in that Secret at your git host yourself"
+            ),
             None => format!(
-                "warning: the Secret {key} does not exist; if Konfidence runs elsewhere, name that with --installation"
+                "warning: the Secret {key} does not exist; if Konfidence is installed in another namespace, pass \
+                 --installation NAMESPACE/RELEASE"
             ),
         });
         let keys = secret.iter().flat_map(|secret| secret.data.iter().flat_map(BTreeMap::keys));
         summary.extend(keys.filter_map(|key| key.strip_prefix("cluster.")).map(|cluster| {
             format!(
-                "in the cluster {cluster}, revoke the grant with `kubectl delete clusterrolebinding,clusterrole konfidence-access-{project}` and \
+                "in the cluster {cluster}, revoke Konfidence's access with \
+                 `kubectl delete clusterrolebinding,clusterrole konfidence-access-{project}` and \
                  `kubectl -n konfidence-access delete serviceaccount {project}`"
             )
         }));
-        summary.push(format!("git and the workloads stay as they are, and so does the namespace {project} with the history and your own objects"));
+        summary.push(format!(
+            "teardown does not change git or your workloads, and keeps the namespace {project} with the release \
+             history and any objects that you created there"
+        ));
         Ok(TeardownPlan { summary, project: project.clone(), stages, roles, secret })
     }
 
-    /// Ends the project, and returns a sentence about each pull request that was closed or could not be closed.
+    /// Tears the project down: deletes the objects in `plan`, and closes the project's open pull requests.
+    ///
+    /// Returns one message for each pull request that was closed or could not be closed.
     ///
     /// # Errors
-    /// Any error of the store or the host. A new plan goes on where this one has stopped.
+    /// Returns any error from the store or from `host`. To finish an interrupted teardown, make a new plan and call
+    /// this method again.
     pub async fn tear_down(
         &self,
         plan: &TeardownPlan,
@@ -113,9 +134,8 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         host: &impl TeardownHost,
     ) -> Result<Vec<String>, ProjectError> {
         if plan.project != self.name {
-            return Err(
-                PushesError::Invalid(format!("this plan is for the project {}; open that one", plan.project)).into()
-            );
+            let why = format!("this plan was made for the project {}; open that project to apply it", plan.project);
+            return Err(PushesError::Invalid(why).into());
         }
         let entry = self.entry(false);
         let lines = Box::pin(entry.remove_stages(plan, git, &host.author().await?.name)).await?;
@@ -214,7 +234,10 @@ impl Entry<'_> {
 /// Closes a target's pull request, and returns a sentence about that. An expired token must not keep a project from ending.
 async fn close(target: &DeploymentTarget, git: &dyn Git, secret: Option<&Secret>) -> Option<String> {
     match close_pull_request(git, secret, target).await {
-        Ok(page) => page.map(|page| format!("closed {page}")),
-        Err(why) => Some(format!("warning: close the pull request for {} by hand: {why}", Key::of(target))),
+        Ok(page) => page.map(|page| format!("closed the pull request {page}")),
+        Err(why) => Some(format!(
+            "warning: could not close the pull request for {}, so close it by hand: {why}",
+            Key::of(target)
+        )),
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Course<'a, H> {
     pub(super) host: &'a H,
 }
 
-/// Looks up the digests that `unpinned` lacks.
+/// Asks the registries for the digest of each image in `unpinned`, and returns the digests by image reference.
 pub async fn digests_of(
     config: &Config,
     unpinned: &Unpinned,

@@ -1,11 +1,11 @@
-//! The course of a push and of a hotfix, which [`Project::push`] and [`Project::hotfix`] begin.
+//! The implementation of [`Project::push`] and [`Project::hotfix`], with their request and result types.
 //!
-//! | file | says |
+//! | source file | contents |
 //! |---|---|
-//! | `request` | what a push is given, what it needs of its program, and what it returns |
-//! | `push` `hotfix` | the course of each |
-//! | `candidate` | how their vector is composed, pinned and stored |
-//! | `turn` | how a push waits for others, replaces a rollout, and has a failed hook run again |
+//! | `request` | the options and results of a push, and the trait that the calling program implements |
+//! | `push` `hotfix` | the steps of a push and the steps of a hotfix |
+//! | `candidate` | building the vector, pinning its images to digests, and uploading it to the registry |
+//! | `turn` | waiting for concurrent pushes, aborting a rollout for `--replace`, and rerunning a failed hook |
 
 mod candidate;
 mod hotfix;
@@ -30,17 +30,20 @@ use crate::promotion::{Promotions, RollbackRequest, Snapshot};
 use crate::store::{Key, StoreError};
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Makes a new vector the project's latest, as `konfidence push` does.
+    /// Publishes a new vector as the project's latest vector, as `konfidence push` does.
     ///
-    /// For a pushed application, it stores the vector. It waits for its turn where services push too, and keeps their images. If a
-    /// hook of the same vector has failed in the first stage, that is tried once more.
+    /// For a pushed application, this method uploads the vector to the registry. If the CI jobs of individual services
+    /// also push images to the project, the method queues behind their pushes and keeps the images that they have
+    /// pushed. If the same vector was pushed before and one of its hooks failed in the first stage, the hook runs once
+    /// more.
     ///
-    /// In a project that is released through git, `request.images` has components and their tags, and the controllers assemble the
-    /// vector. A tag that the first stage has aborted is tried once more.
+    /// For a project that is released through git, `request.images` lists component names with their new tags, and the
+    /// controllers assemble the vector. Pushing a tag whose rollout was aborted in the first stage retries that tag.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] with [`PushesError::Refused`] if it would bring back what a stage has rolled back from, or has to follow
-    /// a vector that goes no further. All that can be refused is checked before the first write.
+    /// [`ProjectError::Push`] with [`PushesError::Refused`] if the push would release something again that a stage has
+    /// rolled back, or if the push is queued behind a vector that is stuck in the first stage. All checks that can
+    /// refuse the push run before the first write.
     pub async fn push(&self, request: &PushRequest, host: &impl PushHost) -> Result<PushReport, ProjectError> {
         let entry = self.entry(false);
         if request.files.is_none() && entry.is_through_git().await? {
@@ -52,12 +55,15 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(Box::pin(entry.pushes().push(request, host)).await?.into())
     }
 
-    /// Stores a vector of a pushed application for one `stage` alone, and promotes it through that stage's gates, as
-    /// `konfidence push --hotfix` does. Through git, a hotfix is a commit of your own.
+    /// Releases a hotfix of a pushed application directly to `stage`, as `konfidence push --hotfix` does.
+    ///
+    /// The method uploads a vector that is meant for this stage only, and creates a promotion that must pass the
+    /// stage's gates. In a project that is released through git, commit the hotfix to the repository yourself instead.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] with [`PushesError::Refused`] if the stage serves nothing, needs no approval, or has another vector on
-    /// its way in.
+    /// [`ProjectError::Push`] with [`PushesError::Refused`] if the stage has no active vector or is rolling out another
+    /// vector. The same error is returned if the stage does not require approvals, because the next automatic promotion
+    /// would then undo the hotfix unnoticed.
     pub async fn hotfix(
         &self,
         stage: &str,
@@ -68,7 +74,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     }
 }
 
-/// The operations of a pushed application. New programs use [`Project`], which also has the guards of git.
+/// The user operations for a pushed application, such as push, approve and roll back.
+///
+/// Use [`Project`] in new code. It offers the same operations, and also runs the safety checks for stages that are
+/// released through git.
 pub struct Operations<'a> {
     pushes: Pushes<'a>,
 }
@@ -93,7 +102,8 @@ impl Classified for HotfixAtStake {
 }
 
 impl<'a> Operations<'a> {
-    /// Returns those of the project in this namespace. All three arguments before it have to be over the same objects.
+    /// Creates the operations for `project`. `store`, `promotions` and `policies` must all access the same cluster or
+    /// in-memory store.
     pub fn new(
         store: &'a dyn PushStore,
         promotions: Reconciler<Promotions>,
@@ -107,11 +117,14 @@ impl<'a> Operations<'a> {
         Releases::new(&self.pushes.promotions, &self.pushes.policies)
     }
 
-    /// Approves the promotion `name`, and votes for it where a gate counts votes. It has to have the `reviewed` vector or version.
+    /// Approves the promotion `name`. If a gate counts votes, the approval also counts as the vote of `author`.
+    ///
+    /// If `reviewed` is given, the promotion must be for that vector or version.
     ///
     /// # Errors
-    /// Those of [`Releases::approve`]. The code is `HotfixAtStake` if the vector would end a hotfix that `comment` does not name,
-    /// or is a hotfix of what the stage no longer serves.
+    /// Fails in the same cases as [`Releases::approve`]. Also fails, with the error code `HotfixAtStake`, if the
+    /// promotion would undo a hotfix that `comment` does not mention, or if the promotion is a hotfix built on a vector
+    /// that the stage no longer runs.
     pub async fn approve(
         &self,
         name: &str,
@@ -131,26 +144,29 @@ impl<'a> Operations<'a> {
         }
     }
 
-    /// Pushes an application, as [`Project::push`] does.
+    /// Publishes a new vector of a pushed application, as [`Project::push`] does.
     ///
     /// # Errors
-    /// Those of that operation.
+    /// Fails in the same cases as [`Project::push`].
     pub async fn push(&self, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
         self.pushes.push(request, host).await
     }
 
-    /// Releases a hotfix, as [`Project::hotfix`] does.
+    /// Releases a hotfix directly to the stage `name`, as [`Project::hotfix`] does.
     ///
     /// # Errors
-    /// Those of that operation.
+    /// Fails in the same cases as [`Project::hotfix`].
     pub async fn hotfix(&self, name: &str, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
         self.pushes.hotfix(name, request, host).await
     }
 
-    /// Takes a stage back to an earlier vector, and approves and overrides what `author` may. No hotfix holds that up.
+    /// Rolls `stage` back by creating a promotion of an earlier vector.
+    ///
+    /// The method also approves that promotion and overrides its closed gates, as far as `author` has permission to. A
+    /// rollback is allowed even if it undoes a hotfix.
     ///
     /// # Errors
-    /// Those of [`Releases::roll_back_to`].
+    /// Fails in the same cases as [`Releases::roll_back_to`].
     pub async fn roll_back(
         &self,
         stage: &StageName,
@@ -161,12 +177,14 @@ impl<'a> Operations<'a> {
         Box::pin(self.releases().roll_back_to(stage, request, author, reason)).await
     }
 
-    /// Begins the aborted rollout of a stage again, or runs its failed hook again. The stage has to ask for `vector`.
+    /// Restarts a stage's aborted rollout, or reruns the stage's failed hook (a Job that runs as part of a release).
     ///
-    /// `accepted` is the hash of the findings that have stopped the vector, if `author` accepts them.
+    /// If `vector` is given, the Stage's `spec.vector` must be that vector. If an impact analysis (the report of what a
+    /// deployment would break) has stopped the rollout, pass the hash of its findings as `accepted` to accept the
+    /// findings in the name of `author`.
     ///
     /// # Errors
-    /// Those of [`Reconciler::retry_rollout`] and [`Reconciler::retry_accepting`].
+    /// Fails in the same cases as [`Reconciler::retry_rollout`] and [`Reconciler::retry_accepting`].
     pub async fn retry(
         &self,
         stage: &StageName,
@@ -181,10 +199,13 @@ impl<'a> Operations<'a> {
         })
     }
 
-    /// Creates the next promotion of the vector of the ended promotion `name`, if its flow `is_unchanged`.
+    /// Retries the unsuccessful promotion `name`, by creating a new promotion of the same vector.
+    ///
+    /// The callback `is_unchanged` receives the current state of the promotion's flow. If the callback returns `false`,
+    /// the retry is refused.
     ///
     /// # Errors
-    /// Those of [`Reconciler::retry_as`].
+    /// Fails in the same cases as [`Reconciler::retry_as`].
     pub async fn retry_promotion(
         &self,
         name: &str,

@@ -13,60 +13,84 @@ use crate::clock::{Clock, SystemClock};
 use crate::project::pushes::PushesError;
 use crate::registry::{HostPolicy, Logins, Reference, Registry};
 
-/// A push or a hotfix. The fields are the options of `konfidence push`.
+/// The input of a push or a hotfix. The fields correspond to the options of `konfidence push`.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of the command")]
 pub struct PushRequest {
-    /// One [line](Config::line_from) of `konfidence.yaml` with its rendered stages. `None`: the files stay as the stage serves them.
+    /// The application's configuration and its rendered manifests for each stage that this push reaches.
+    ///
+    /// Use [`Config::line_from`] to narrow `konfidence.yaml` down to those stages. With `None`, the push only changes
+    /// images, and reuses the manifests of the stage's active vector.
     pub files: Option<(Config, Vec<RenderedStage>)>,
-    /// For a push without files: a stage that takes its own pushes. `None`: the project's first.
+    /// The stage to push to when `files` is `None`. The stage must receive pushes directly instead of following another
+    /// stage.
+    ///
+    /// `None` means the project's first stage.
     pub stage: Option<String>,
-    /// The name of each image to replace, and its replacement.
+    /// The images to replace, as pairs of an image's name in the manifests and the new image reference.
+    ///
+    /// In a project that is released through git, each pair is a component's name and its new tag.
     pub images: Vec<(String, String)>,
-    /// The images that are to be those of the files again.
+    /// The names of images to reset: the vector uses the reference from the manifests again, instead of the reference
+    /// that an earlier push set through `images`.
     pub forgotten_images: Vec<String>,
-    /// `None`: a hash of the content.
+    /// The version to give the new vector. With `None`, the version is a hash of the vector's content.
     pub version: Option<String>,
-    /// The commit and the job. What it says about the vector is filled in.
+    /// The git commit and the CI job that this push comes from. The push itself fills in the fields that describe the
+    /// vector.
     pub origin: Origin,
-    /// How long to wait for each vector of another push. `None`: ten minutes.
+    /// How long a queued push waits for each earlier push's rollout in the first stage before it times out.
+    ///
+    /// `None` means ten minutes.
     pub patience: Option<GoDuration>,
-    /// Whether to end after the [review](PushHost::review) and the guards, and write nothing.
+    /// Whether this is a dry run, which builds the vector, calls [`PushHost::review`] and runs the safety checks, but
+    /// writes nothing.
     pub is_dry_run: bool,
-    /// Whether images keep their tags, and are not looked up.
+    /// Whether to leave image tags as they are, instead of looking up each image in its registry and pinning it to a
+    /// digest.
     pub leaves_tags: bool,
-    /// Whether a push aborts a rollout in the first stage.
+    /// Whether to abort a rollout that is in progress in the first stage, instead of waiting for that rollout to end.
     pub replaces: bool,
-    /// Whether a push may bring back what a stage without approvals has rolled back from.
+    /// Whether to allow releasing an image or manifests again that a stage has rolled back, even though that stage
+    /// requires no approval.
     pub allows_rolled_back: bool,
-    /// Whether a push accepts what the first release of a stage loses.
+    /// Whether to go ahead with a stage's first release even if taking over the installation that already runs there
+    /// would lose Helm values or objects. This is the option `--skip-adoption-check`.
     pub accepts_adoption: bool,
 }
 
-/// What a push needs of the program that runs it. An error of its own goes into [`PushesError::Host`].
+/// The services that the calling program must provide to a push, such as registry access, the user's identity and
+/// progress output.
+///
+/// Implementations wrap their own errors in [`PushesError::Host`].
 #[allow(async_fn_in_trait, reason = "the entries are generic, so their futures are `Send` if those of the host are")]
 pub trait PushHost {
-    /// Returns the registries, and the logins for them.
+    /// Returns the client for OCI registries, and the credentials for those registries.
     fn registry(&self) -> (&dyn Registry, &dyn Logins);
 
-    /// Returns the user's name, as the cluster knows it.
+    /// Returns the current user's name, as authenticated by the Kubernetes API server.
     async fn user(&self) -> Result<String, PushesError>;
 
-    /// Waits between two looks at the store.
+    /// Sleeps for `duration`. A push calls this method between polls of the cluster.
     async fn pause(&self, duration: Duration);
 
-    /// Returns the time by which those waits are measured.
+    /// Returns the current time, which a push uses to measure its timeouts. The default is the system clock.
     fn now(&self) -> Timestamp {
         SystemClock.now()
     }
 
-    /// Refuses a registry to which no login may be sent. By default that is one with plain HTTP, as [`HostPolicy`] says.
+    /// Checks that credentials may be sent to the registry of `reference`, and returns an error if not.
+    ///
+    /// The default implementation applies the default [`HostPolicy`], which refuses registries that use plain HTTP.
     fn admit(&self, reference: &Reference) -> Result<(), PushesError> {
         HostPolicy::default().admit(reference).map_err(|why| PushesError::Refused(format!("{reference}: {why}")))
     }
 
-    /// Returns whether the user has a right, so that its lack is known before the first write. By default they have all.
+    /// Returns whether the user has an RBAC permission, like `kubectl auth can-i`.
+    ///
+    /// A push calls this method to detect a missing permission before it attempts the write. The default implementation
+    /// always returns `true`.
     async fn may(
         &self,
         _verb: &str,
@@ -77,73 +101,91 @@ pub trait PushHost {
         Ok(true)
     }
 
-    /// Refuses early what a look at the stages' namespaces shows, by the rules of [`preflight`](crate::application::preflight).
+    /// Inspects the stages' namespaces before the push, and returns an error if the release could not be deployed
+    /// there.
     ///
-    /// By default it does not look. The deployer compares what runs there in any case, before it changes anything.
+    /// Implement this method with the checks in [`preflight`](crate::application::preflight). The default
+    /// implementation checks nothing. In either case, the controller that deploys the vector compares it with the
+    /// running objects before changing them.
     async fn examine(&self, _config: &Config, _stages: &[RenderedStage]) -> Result<(), PushesError> {
         Ok(())
     }
 
-    /// Shows a vector before it is stored. If another push comes first, this is called again.
+    /// Lets the calling program show the new vector to the user before the vector is uploaded. An error cancels the
+    /// push.
+    ///
+    /// If a concurrent push publishes first, the vector is rebuilt and this method is called again.
     async fn review(&self, _candidate: &Candidate) -> Result<(), PushesError> {
         Ok(())
     }
 
-    /// Tells the user of a step.
+    /// Reports the push's progress to the user. The default implementation does nothing.
     async fn notify(&self, _notice: Notice<'_>) -> Result<(), PushesError> {
         Ok(())
     }
 }
 
-/// A step of a push.
+/// A progress report that a push sends to [`PushHost::notify`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Notice<'a> {
-    /// Progress or a warning, as a line for a person.
+    /// A progress message or a warning, as one line of text to show to the user.
     Line(String),
-    /// The registry has the vector, which is published next. `false`: it had it before.
+    /// The vector is now in the registry, and will be released next.
+    ///
+    /// The flag is `true` if this push uploaded the vector, and `false` if the registry already contained the vector.
     Stored(&'a Artifacts, bool),
-    /// It is the project's latest vector. `false`: it was that before.
+    /// The pushed vector is now the project's latest vector. The flag is `false` if the vector was already the latest
+    /// before this push.
     Published(bool),
 }
 
-/// A vector that is ready to be stored.
+/// A vector that a push has built, and that is ready to be uploaded to the registry.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Candidate {
-    /// Its stages.
+    /// The rendered manifests of each stage in the vector, with images pinned to digests.
     pub pinned: Pinned,
-    /// What the registry gets.
+    /// The OCI artifacts that the push uploads to the registry for this vector.
     pub artifacts: Artifacts,
-    /// Its address, its base and its commit.
+    /// The vector's registry reference and provenance, such as its git commit and the vector that was active when it
+    /// was built.
     pub origin: Origin,
-    /// The name of the VectorTemplate to which it belongs.
+    /// The name of the VectorTemplate that the vector belongs to.
     pub template: String,
 }
 
-/// The result of a push or a hotfix. A [`Follower`](crate::project::pushes::Follower) shows how it goes on.
+/// The result of a push or a hotfix of a pushed application.
+///
+/// Use a [`Follower`](crate::project::pushes::Follower) to track the vector's rollout through the stages.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Pushed {
-    /// The vector.
+    /// The vector that the push built.
     pub candidate: Candidate,
-    /// What has become of it.
+    /// What the push did with the vector, such as publishing it or stopping after a dry run.
     pub outcome: PushOutcome,
-    /// The stages in which it was tried again.
+    /// The names of the stages in which this push retried an earlier, failed release of the same vector.
     pub retried: Vec<String>,
-    /// The vector whose rollout was aborted for it.
+    /// The vector whose rollout this push aborted because [`PushRequest::replaces`] was set. `None` if no rollout was
+    /// aborted.
     pub replaced: Option<String>,
 }
 
-/// The result of a push, in every way of deploying.
+/// The result of a push, both for a pushed application and for a project that is released through git.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct PushReport {
-    /// The vector. After a dry run through git it is empty, because the controllers assemble it.
+    /// The reference of the pushed vector.
+    ///
+    /// The string is empty after a dry run in a project that is released through git, because there the controllers
+    /// assemble the vector only after a real push.
     pub vector: String,
-    /// What has become of it.
+    /// What the push did with the vector, such as publishing it or stopping after a dry run.
     pub outcome: PushOutcome,
-    /// For a pushed application: the content of the vector, and what the push has retried or replaced.
+    /// The details for a pushed application: the vector's content, and the rollouts that the push retried or aborted.
+    ///
+    /// `None` in a project that is released through git.
     pub pushed: Option<Pushed>,
 }
 
@@ -153,19 +195,21 @@ impl From<Pushed> for PushReport {
     }
 }
 
-/// What has become of a [`Candidate`].
+/// What a push or a hotfix did with the vector that it built.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum PushOutcome {
-    /// Nothing was written, as requested.
+    /// The push was a dry run, so nothing was written.
     DryRun,
-    /// Its base, which the stage serves, has that content. Nothing was stored.
+    /// The stage already runs the pushed content, so no new vector had to be uploaded.
     AlreadyServed,
-    /// It is the project's latest vector.
+    /// The pushed vector is now the project's latest vector.
     Published,
-    /// This promotion takes the hotfix to its stage.
+    /// The hotfix was uploaded, and the contained promotion will release it to the requested stage.
     Promoted(Arc<VectorPromotion>),
-    /// The hotfix is stored, and somebody with that right has to promote it through this flow.
+    /// The hotfix was uploaded, but the user lacks the RBAC permission to create promotions.
+    ///
+    /// Someone with that permission must promote the hotfix. The string is the name of the flow to use.
     AwaitsPromotion(String),
 }
 

@@ -29,25 +29,28 @@ const LASTING: [ClusterReason; 6] =
 /// The reason of the one built-in gate that opens by itself.
 const ROLLOUT_RUNNING: &str = "RolloutRunning";
 
-/// Where a vector stands with one stage.
+/// The progress of a pushed vector in one stage, as returned by [`Follower::look`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Standing {
-    /// The stage serves it.
+    /// The vector has become active in the stage.
     Serves,
-    /// It is on its way, as the text says, which may be empty.
+    /// The vector is being promoted or rolled out. The string describes the progress, and may be empty.
     Moves(String),
-    /// It waits for the end of another vector's rollout in the first stage, as the text says.
+    /// The vector is waiting for another vector's rollout in the first stage to end. The string describes that wait.
     Queues(String),
-    /// No promotion carries it. That also happens for a moment while the controllers catch up.
+    /// No promotion of the vector to this stage was found. This also happens briefly after a push, until the
+    /// controllers have created the promotion.
     Unseen,
-    /// It goes no further without a person or for a while, as the text says.
+    /// The vector will not advance soon, for example because it needs an approval or a gate is closed. The string gives
+    /// the reason.
     Rests(String),
-    /// It will not serve there. The text has the cause, and how the return has ended.
+    /// The vector will not become active in this stage. The string gives the cause, and the result of any automatic
+    /// rollback.
     Failed(String),
 }
 
-/// The looks at one vector.
+/// A tracker for one pushed vector's progress through the stages. Call [`look`](Self::look) repeatedly to poll a stage.
 pub struct Follower<'a> {
     pushes: &'a Pushes<'a>,
     vector: &'a str,
@@ -58,17 +61,24 @@ pub struct Follower<'a> {
 }
 
 impl<'a> Follower<'a> {
-    /// Returns one for `vector`, which has just been retried in the stages `retried`.
+    /// Creates a tracker for `vector`.
+    ///
+    /// `retried` names the stages in which the push has just retried the vector. The tracker ignores the earlier
+    /// failure that those stages may still report.
     pub fn new(pushes: &'a Pushes<'a>, vector: &'a str, retried: Vec<String>) -> Self {
         Self { pushes, vector, retried, failure: None, notes: Vec::new() }
     }
 
-    /// Returns why the release has failed, also while the application still returns.
+    /// Returns the reason why the vector's rollout failed, or `None` if no failed rollout has been seen.
+    ///
+    /// The reason is available as soon as [`look`](Self::look) sees the failure, even while the automatic rollback is
+    /// still in progress.
     pub fn failure(&self) -> Option<&str> {
         self.failure.as_deref()
     }
 
-    /// Returns the impact and the remarks that the last look has found on the Stage.
+    /// Returns the informational messages that the last call of [`look`](Self::look) found on the Stage: the release's
+    /// impact on running workloads, manual changes, and other remarks.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
@@ -79,7 +89,9 @@ impl<'a> Follower<'a> {
         Ok(overview.awaiting_approval().any(|(stage, promotion)| stage.name == name && promotion.vector == self.vector))
     }
 
-    /// Returns where the vector stands with a stage, which `is_first` or follows another.
+    /// Reads the vector's current progress in the stage `rendered`.
+    ///
+    /// Set `is_first` if that stage receives pushes directly instead of following another stage.
     pub async fn look(&mut self, rendered: &RenderedStage, is_first: bool) -> Result<Standing, StoreError> {
         let name = rendered.name();
         self.notes.clear();

@@ -19,10 +19,11 @@ use crate::promotion::{Phase, split_vector};
 use crate::store::{Key, Query, StoreError};
 
 impl Pushes<'_> {
-    /// Returns the pushes whose vectors reach the stage `name`, and the key of that stage.
+    /// Finds the VectorTemplate whose vectors reach the stage `name`, directly or through earlier stages. Returns a
+    /// client that publishes to this template, and the key of the stage.
     ///
     /// # Errors
-    /// If no flow leads from a template of pushes to that stage.
+    /// Fails if no chain of flows leads to the stage from a template that `konfidence push` publishes to.
     pub async fn reaching(self, name: &str) -> Result<(Self, Key<DeliveredStage>), PushesError> {
         let flows = self.flows().await?;
         let flow_into = |stage: &str| flows.iter().find(|flow| flow.spec.target.name == stage);
@@ -40,14 +41,17 @@ impl Pushes<'_> {
         Ok((self.to_template(&template.name), Key::new(stage.namespace().unwrap_or_default(), name)))
     }
 
-    /// Returns the origins of all templates of the project to which pushes publish.
+    /// Returns the recorded provenance (commit, user and CI run) of the project's pushed vectors, from all templates
+    /// that `konfidence push` publishes to.
     pub async fn all_origins(&self) -> Result<Vec<Origin>, StoreError> {
         let templates = self.store.list(&Query::<PushedTemplate>::within(self.project)).await?.items;
         let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
         Ok(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect())
     }
 
-    /// Stores the `origin` of a hotfix. The latest vector stays, so no flow takes the hotfix by itself.
+    /// Records the provenance of a hotfix vector, `origin`, in the status of the VectorTemplate.
+    ///
+    /// The template's latest vector is not changed, so no flow promotes the hotfix automatically.
     pub async fn note_hotfix(&self, origin: &Origin) -> Result<(), PushesError> {
         loop {
             let template = self.template().await?;
@@ -61,15 +65,17 @@ impl Pushes<'_> {
         }
     }
 
-    /// Returns the name of the flow into the stage `name`.
+    /// Returns the name of the flow whose target is the stage `name`.
     pub async fn flow_into(&self, name: &str) -> Result<String, PushesError> {
         let flow = self.flows().await?.into_iter().find(|flow| flow.spec.target.name == name);
         Ok(flow.ok_or(PushesError::NoApplication)?.name_any())
     }
 
-    /// Returns the promotion of the hotfix of `origin` into the stage `name`, which `by` creates unless one is under way.
+    /// Creates a promotion of the hotfix vector in `origin` to the stage `name`, on behalf of the user `by`.
     ///
-    /// It does not check that the stage can keep a hotfix, as [`Project::hotfix`](crate::project::Project::hotfix) does.
+    /// If an unfinished promotion of that vector already exists, the method returns the existing promotion instead.
+    /// Unlike [`Project::hotfix`](crate::project::Project::hotfix), this method does not check that the stage requires
+    /// approvals, so the next automatic promotion could undo the hotfix.
     pub async fn promote_hotfix(
         &self,
         name: &str,
@@ -91,11 +97,13 @@ impl Pushes<'_> {
         Ok(all)
     }
 
-    /// Checks that the promotion `name` may be approved with this `comment`. It approves nothing.
+    /// Checks that approving the promotion `name` with `comment` would not accidentally undo a hotfix or newer changes.
+    /// This method does not approve the promotion.
     ///
     /// # Errors
-    /// [`PushesError::Refused`] if its vector lacks a hotfix that the comment does not name, or is a hotfix of what the stage no
-    /// longer serves. What the approval itself refuses is no error here.
+    /// [`PushesError::Refused`] if the promotion would undo a hotfix that `comment` does not mention, or if the
+    /// promotion is a hotfix built on a vector that the stage no longer runs. Other reasons to refuse the approval,
+    /// such as a promotion that has ended, are not checked here.
     pub async fn check_hotfixes(&self, name: &str, comment: &str) -> Result<(), PushesError> {
         let key = Key::<VectorPromotion>::new(self.project, name);
         let Some(promotion) = self.store.get(&key).await? else { return Ok(()) };

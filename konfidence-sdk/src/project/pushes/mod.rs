@@ -1,7 +1,8 @@
-//! What a push does in its project: it takes its turn, publishes its vector, and follows that through the stages.
+//! The individual steps of a push: queueing behind other pushes, publishing the vector, and tracking its rollout.
 //!
-//! Each operation makes one look or one conditional write, and leaves out the guards that belong before it.
-//! [`Project`](super::Project) has the whole course of a push and of a hotfix.
+//! Each method is a single step that reads the current state or makes a conditional write, and skips the safety checks
+//! that should come before that step. To run a complete push or hotfix with all checks, use
+//! [`Project`](super::Project).
 
 mod following;
 mod hotfixes;
@@ -32,11 +33,12 @@ use crate::promotion::{self, Promotions, requires_approval};
 use crate::store::{Key, Query, StoreError};
 
 domain_store! {
-    /// The kinds that a push reads, besides those of promotions and policies.
+    /// A store for the resource kinds that a push accesses directly, rather than through the reconcilers for promotions
+    /// and policies.
     pub trait PushStore: PushedTemplate, DeliveredStage, VectorPromotion, VectorPromotionConfig, StagePolicy
 }
 
-/// The pushes to one project.
+/// A client for the individual steps of pushing an application to one project, such as queueing and publishing.
 #[derive(Clone)]
 pub struct Pushes<'a> {
     pub(super) store: &'a dyn PushStore,
@@ -46,47 +48,51 @@ pub struct Pushes<'a> {
     pub(super) template: String,
 }
 
-/// Why an operation of a push was not done.
+/// The error type for pushes and hotfixes, and for setting up or tearing down a project that is released through git.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PushesError {
-    /// The project has no template of an application, or no flow from it.
+    /// The project is not set up for a pushed application: the VectorTemplate that pushes publish to is missing, or no
+    /// flow starts from that template.
     #[error("the project has no application")]
     NoApplication,
-    /// The Stage with this key does not exist.
+    /// A Stage that the push needs does not exist. The string is the Stage's `NAMESPACE/NAME`.
     #[error("Stage {0} was deleted")]
     StageDeleted(String),
-    /// The rules forbid it. The text has the remedy.
+    /// A safety check refused the operation. The string is the error message, which explains what to do instead.
     #[error("{0}")]
     Refused(String),
-    /// A request has failed.
+    /// A read or write request to the store (on a cluster, the Kubernetes API) failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// An operation of policies was refused.
+    /// A step that involves a Stage or its policies, such as aborting a rollout, was refused.
     #[error(transparent)]
     Policy(#[from] policy::Refusal),
-    /// An operation of promotions was refused.
+    /// A step that involves promotions, such as creating the promotion for a hotfix, was refused.
     #[error(transparent)]
     Promotion(#[from] promotion::Refusal),
-    /// The request is wrong. The text has the remedy.
+    /// The request's options or files are invalid. The string is the error message, which explains how to correct them.
     #[error("{0}")]
     Invalid(String),
-    /// An image does not exist.
+    /// Something that the operation needs, such as an image or the project, does not exist. The string is the error
+    /// message.
     #[error("{0}")]
     NotFound(String),
-    /// The turn of the push has not come in time.
+    /// The operation timed out while waiting for earlier pushes, a controller or a cluster. The string is the error
+    /// message.
     #[error("{0}")]
     TimedOut(String),
-    /// The files make no vector.
+    /// A vector could not be built from the application's configuration and manifests.
     #[error(transparent)]
     Application(ApplicationError),
-    /// A vector or an image was not read or stored.
+    /// Reading a vector or an image from a registry failed, or uploading a vector failed.
     #[error(transparent)]
     Registry(PushError),
-    /// An error of the program that runs the push.
+    /// An error from the calling program's implementation of a host trait, such as `PushHost` or `SetupHost`.
     #[error(transparent)]
     Host(Box<dyn std::error::Error + Send + Sync>),
-    /// Another error, between the words that say what it means for the push.
+    /// Another error with added context. The message is the first string, then the inner error's message, then the last
+    /// string.
     #[error("{0}{1}{2}")]
     Within(String, Box<Self>, String),
 }
@@ -110,22 +116,24 @@ impl PushesError {
     }
 }
 
-/// Something that a vector brings to a stage again, although that has rolled back from it (D157).
+/// An image or a set of manifests that a stage has rolled back, and that a new vector would release to that stage
+/// again.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RolledBack {
-    /// The name of the stage.
+    /// The name of the stage that rolled the image or manifests back.
     pub stage: String,
-    /// The image or the files.
+    /// A description of the rolled-back image or manifests, for use in a message to the user.
     pub change: String,
-    /// The name of the image. `None`: it is the files.
+    /// The name of the rolled-back image, or `None` if the manifests were rolled back rather than an image.
     pub image: Option<String>,
-    /// Whether a person approves the vector before it gets there.
+    /// Whether the stage requires an approval, so that a person will review the new vector before it is released there.
     pub needs_approval: bool,
 }
 
 impl<'a> Pushes<'a> {
-    /// Returns those to the project in this namespace. All three arguments before it have to be over the same objects.
+    /// Creates a client for pushes to `project`. `store`, `promotions` and `policies` must all access the same cluster
+    /// or in-memory store.
     pub fn new(
         store: &'a dyn PushStore,
         promotions: Reconciler<Promotions>,
@@ -135,7 +143,9 @@ impl<'a> Pushes<'a> {
         Self { store, promotions: promotions.into(), policies: policies.into(), project, template: TEMPLATE.into() }
     }
 
-    /// Returns those that publish to the template `name`, as for a stage that takes its own pushes.
+    /// Makes this client publish to the VectorTemplate `name` instead of the project's default template.
+    ///
+    /// Use this method for a stage that receives pushes directly, and therefore has its own template.
     #[must_use]
     pub fn to_template(self, name: &str) -> Self {
         Self { template: name.into(), ..self }
@@ -150,7 +160,10 @@ impl<'a> Pushes<'a> {
         Ok(self.store.list(&Query::<VectorPromotionConfig>::within(self.project)).await?.items)
     }
 
-    /// Returns the vector other than `vector` that is on its way into `stage`, and whether it is being activated (D108).
+    /// Returns the rollout that is in progress in `stage`, unless there is none or that rollout is for `vector` itself.
+    ///
+    /// The pair contains the vector that is being rolled out, and whether the Stage's `Ready` condition has the reason
+    /// `Activating`, which means that the vector is deployed and is being made the active one.
     pub async fn rollout_before(
         &self,
         stage: &RenderedStage,
@@ -168,7 +181,8 @@ impl<'a> Pushes<'a> {
         Ok((!has_ended && other != vector).then(|| (other.clone(), reason == Some(StageReason::Activating))))
     }
 
-    /// Returns what the vector of `origin` would bring back to each of `stages`.
+    /// Checks whether the new vector described by `origin` contains an image or manifests that one of `stages` has
+    /// rolled back. Returns one entry for each such stage.
     pub async fn rolled_back(
         &self,
         snapshot: &Snapshot,
@@ -194,7 +208,8 @@ impl<'a> Pushes<'a> {
         Ok(all)
     }
 
-    /// Returns whether a flow, or a policy that is in force, has a person approve each vector for the stage `name`.
+    /// Returns whether every promotion to the stage `name` needs a person's approval, either because the stage's flows
+    /// require approval or because one of its policies has an approval gate.
     pub async fn needs_approval(&self, name: &str) -> Result<bool, StoreError> {
         let flows = self.flows().await?;
         let policies = self.store.list(&Query::<StagePolicy>::within(self.project)).await?.items;

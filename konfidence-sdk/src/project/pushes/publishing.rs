@@ -15,15 +15,15 @@ use crate::application::services::{Move, Origins, Turn, has_ended};
 use crate::policy::StageName;
 use crate::store::{Key, Patch, Query, StoreError, Version};
 
-/// What one look at a project's template and its first stage has shown.
+/// The state of a project's VectorTemplate and first Stage, as read by one call of [`Pushes::look`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Snapshot {
-    /// That of the template.
+    /// The status of the VectorTemplate, which includes the latest vector and the queue of waiting pushes.
     pub status: PushedTemplateStatus,
-    /// The vector that the first stage serves. Empty: none.
+    /// The first stage's active vector, or an empty string if that stage has no active vector yet.
     pub active: String,
-    /// The first stage.
+    /// The Stage object of the first stage, which receives pushed vectors directly from the template.
     pub stage: Arc<DeliveredStage>,
     template: Arc<PushedTemplate>,
 }
@@ -32,16 +32,17 @@ pub struct Snapshot {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Publication {
-    /// The vector has become the latest.
+    /// The pushed vector has become the template's latest vector.
     New,
-    /// It was the latest already.
+    /// The pushed vector was already the template's latest vector.
     Unchanged,
-    /// This vector of another push was published first, so the push has to compose again.
+    /// A concurrent push published its vector first, so this push must rebuild its vector and try again. The string is
+    /// the other push's vector.
     Overtaken(String),
 }
 
 impl Pushes<'_> {
-    /// Returns the key of the stage to which the project's template leads.
+    /// Returns the key of the first stage, which is the target of the flow that starts from the project's template.
     pub async fn first_stage(&self) -> Result<Key<DeliveredStage>, PushesError> {
         let flows = self.flows().await?;
         let first = flows.iter().find(|flow| flow.spec.source == SourceRef::template(&self.template));
@@ -57,7 +58,9 @@ impl Pushes<'_> {
             .ok_or(PushesError::NoApplication)
     }
 
-    /// Reads the template and then the `first` stage, so that the stage is at least as new as the latest vector.
+    /// Reads the current state of the project's template and of the stage `first`.
+    ///
+    /// The template is read first, so the returned Stage is never older than the template's latest vector.
     pub async fn look(&self, first: &Key<DeliveredStage>) -> Result<Snapshot, PushesError> {
         let template = self.template().await?;
         let stage = self.store.get(first).await?.ok_or_else(|| PushesError::StageDeleted(first.to_string()))?;
@@ -69,7 +72,10 @@ impl Pushes<'_> {
         })
     }
 
-    /// Returns what a push does next, and whether the first stage has ended the latest vector. A change of the queue is written.
+    /// Advances a push in the queue of concurrent pushes, and writes any change of the queue to the template's status.
+    ///
+    /// Returns the push's next action, such as to go ahead or to keep waiting. The flag is `true` if the first stage is
+    /// free, which means that the rollout of the template's latest vector has completed, failed or been aborted there.
     pub async fn take_turn(
         &self,
         turn: &mut Turn,
@@ -102,7 +108,9 @@ impl Pushes<'_> {
         }
     }
 
-    /// Gives up the place in the queue. If that fails, the others pass it after a few seconds.
+    /// Removes the push that `turn` identifies from the queue of waiting pushes.
+    ///
+    /// Errors are ignored, because the other pushes skip an abandoned queue entry after a few seconds.
     pub async fn leave(&self, turn: &Turn) {
         let Ok(template) = self.template().await else { return };
         let status = template.status.clone().unwrap_or_default();
@@ -127,9 +135,11 @@ impl Pushes<'_> {
         Origins::new(origins).pruned(&stages)
     }
 
-    /// Makes the vector of `origin` the latest, unless another one has been published since `snapshot`.
+    /// Makes the vector in `origin` the template's latest vector, unless another push has published a vector since
+    /// `snapshot` was read.
     ///
-    /// It neither waits for its turn nor refuses what was rolled back, as [`Project::push`](crate::project::Project::push) does.
+    /// Unlike [`Project::push`](crate::project::Project::push), this method does not wait in the queue of pushes, and
+    /// does not refuse images or manifests that a stage has rolled back.
     pub async fn publish(&self, turn: &Turn, snapshot: &Snapshot, origin: &Origin) -> Result<Publication, PushesError> {
         let result = |is_new| if is_new { Publication::New } else { Publication::Unchanged };
         let mut template = snapshot.template.clone();
@@ -161,26 +171,32 @@ impl Pushes<'_> {
 }
 
 impl Snapshot {
-    /// Returns where the project's vectors came from.
+    /// Returns the recorded provenance (commit, user and CI run) of the vectors that were pushed to the template.
     pub fn origins(&self) -> Origins {
         Origins::new(self.status.origins.clone())
     }
 
-    /// Returns whether services push to the project, so that a push of the files has to take its turn too.
+    /// Returns whether the CI jobs of individual services push their images to this project. If so, a push of the
+    /// manifests must also wait in the queue of pushes.
     pub fn is_shared(&self) -> bool {
         let origins = self.origins();
         let remembers = |vector: &String| origins.of(vector).is_some_and(|origin| origin.remembers);
         remembers(&self.active) || remembers(&self.status.latest_vector) || !self.status.waiting.is_empty()
     }
 
-    /// Returns whether the latest vector has just these `images` in place of the active one's, as when a job runs again.
+    /// Returns whether the template's latest vector is the active vector with exactly these `images` replaced.
+    ///
+    /// That is the case when a CI job is rerun and pushes the same images again.
     pub fn has_latest_of(&self, images: &[(String, String)]) -> bool {
         let own: BTreeSet<_> = images.iter().map(|(_, image)| image).collect();
         let is_own = |it: &Origin| it.composed && it.base == self.active && own == it.images.values().collect();
         self.origins().of(&self.status.latest_vector).is_some_and(is_own)
     }
 
-    /// Returns a line about each change of a latest vector that has not served, and that the vector of `own` lacks.
+    /// Returns a message for each change from the previous push that the new vector, described by `own`, leaves out.
+    ///
+    /// A push builds on the first stage's active vector. So if the template's latest vector never became active, the
+    /// changes in that vector are not carried over.
     pub fn left_out(&self, own: &Origin) -> Vec<String> {
         let latest = &self.status.latest_vector;
         if [&self.active, &own.vector, &String::new()].contains(&latest) {

@@ -16,15 +16,16 @@ const ATTEMPT: &str = "secrets";
 /// Maximum length of the list of keys in a record, in bytes.
 const MAX_KEYS_BYTES: usize = 1000;
 
-/// One run of `konfidence secrets` that had something to change.
+/// An audit record of one run of `konfidence secrets` that changed a stage's Secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SecretChange {
-    /// The user, as the cluster names them.
+    /// The Kubernetes username of the user who changed the Secrets.
     pub by: String,
-    /// When the server stored the record.
+    /// The time at which the API server stored this audit record.
     pub time: Timestamp,
-    /// The first of the keys as `SECRET/KEY`, and the number of the others.
+    /// The changed keys, as a comma-separated list of `SECRET/KEY`. A long list is cut off, and ends with the number of
+    /// keys left out.
     pub keys: String,
 }
 
@@ -35,7 +36,9 @@ impl std::fmt::Display for SecretChange {
 }
 
 impl Pushes<'_> {
-    /// Records that `by` changes these `keys` of the stage `name`. Call it before the change, so that none lacks its record.
+    /// Writes an audit record that the user `by` is changing the given Secret `keys` in the stage `name`.
+    ///
+    /// Call this method before you change the Secrets, so that no change can happen without an audit record.
     pub async fn record_secrets(&self, name: &str, keys: &[String], by: &str) -> Result<(), PushesError> {
         let target = self.stage_name(name);
         // Before the first release there is no vector, and the controllers may not have taken the Stage on yet.
@@ -59,7 +62,7 @@ impl Pushes<'_> {
         Ok(())
     }
 
-    /// Returns the recorded changes of the secrets of the stage `LANDSCAPE/NAME`, newest first.
+    /// Returns the audit records of changes to a stage's Secrets, newest first. `stage` has the form `LANDSCAPE/NAME`.
     pub async fn secret_changes(&self, stage: &str) -> Result<Vec<SecretChange>, StoreError> {
         let records = self.policies.store().list(&Query::<GateRecord>::within(self.project)).await?.items;
         let own = records.iter().filter(|record| record.spec.attempt == ATTEMPT && record.spec.stage == stage);

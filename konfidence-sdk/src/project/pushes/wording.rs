@@ -19,7 +19,8 @@ const MAX_SUBJECT: usize = 50;
 /// Number of hexadecimal digits from which a version is taken for a hash.
 const HASH_DIGITS: usize = 7;
 
-/// How the messages about one project are shown.
+/// A formatter that makes the controllers' messages about one project easier to read, by shortening vector references
+/// to versions and adding `-n PROJECT` to suggested commands.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Wording {
@@ -31,14 +32,16 @@ pub struct Wording {
 }
 
 impl Wording {
-    /// Returns that of a project, unless nothing was ever pushed to it.
+    /// Creates the formatter for a pushed application from the provenance of its vectors. Returns `None` if `origins`
+    /// is empty, which means that nothing was ever pushed.
     pub fn of(project: &str, origins: &[Origin]) -> Option<Self> {
         let repositories = origins.iter().filter_map(|origin| Some(split_vector(&origin.vector)?.0.into())).collect();
         let subjects = origins.iter().filter_map(|origin| Some((origin.vector.clone(), subject(origin)?))).collect();
         (!origins.is_empty()).then(|| Self { project: project.into(), repositories, subjects })
     }
 
-    /// Returns that of a project that is released through git. The first of `stages` that knows a vector names it.
+    /// Creates the formatter for a project that is released through git. Each vector's display name comes from the
+    /// first of `stages` that has recorded the vector.
     pub fn through_git<'a>(project: &str, stages: impl IntoIterator<Item = &'a Stage>) -> Self {
         let mut subjects = BTreeMap::new();
         for ledger in stages.into_iter().map(Ledger::of) {
@@ -49,12 +52,14 @@ impl Wording {
         Self { project: project.into(), repositories: BTreeSet::new(), subjects }
     }
 
-    /// Returns the subject of the commit, for each vector whose version says nothing to a person.
+    /// Returns a readable label, such as the commit's subject line, for each vector whose version is only a hash. The
+    /// keys are vector references.
     pub fn subjects(&self) -> &BTreeMap<String, String> {
         &self.subjects
     }
 
-    /// Returns `text` with versions in place of the project's vectors, and with `-n` in its commands.
+    /// Returns `text` with the project's vector references shortened to versions, and with `-n PROJECT` added to the
+    /// `konfidence` commands in the text.
     pub fn text(&self, text: &str) -> String {
         let completed = with_project(text, &self.project);
         if self.repositories.is_empty() {
@@ -74,7 +79,7 @@ impl Wording {
         completed.split('`').enumerate().map(shorten).collect::<Vec<_>>().join("`")
     }
 
-    /// Changes the texts of `fact` and of all below it.
+    /// Applies [`text`](Self::text) to the message of `fact` and to the messages of all its nested facts.
     pub fn reword(&self, fact: &mut Fact) {
         fact.text = self.text(&fact.text);
         fact.facts.iter_mut().for_each(|below| self.reword(below));

@@ -13,12 +13,15 @@ use super::{LandscapeStage, Review, review};
 use crate::project::{Endorsed, Project, ProjectError, ReleaseStore, Request};
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Returns the one candidate of `app` for `stage` that `version` names. Pass the [`Review::version`] that the user has seen.
+    /// Finds the candidate of `app` for `stage` that matches `version`, and returns its review.
+    ///
+    /// As `version`, pass the [`Review::version`] that was shown to the user, including any approval code after the
+    /// `@`.
     ///
     /// # Errors
-    /// - [`ProjectError::NoCandidate`] if no version with that tag waits.
-    /// - [`ProjectError::ReviewChanged`] if one does, but the code is missing or no longer fits.
-    /// - Those of [`candidates`](Self::candidates).
+    /// - [`ProjectError::NoCandidate`] if no candidate has the tag in `version`.
+    /// - [`ProjectError::ReviewChanged`] if a candidate has that tag, but the approval code is missing or outdated.
+    /// - Any error of [`candidates`](Self::candidates).
     pub async fn candidate(&self, app: &str, stage: &str, version: &str) -> Result<Review, ProjectError> {
         let fitting = with_version(self.candidates(app, stage).await?, version);
         let mut named = fitting.iter().filter(|review| review.is_named_by(version));
@@ -34,10 +37,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Err(ProjectError::ReviewChanged { app, stage, version })
     }
 
-    /// Approves a [`Review::version`] of `app` for `stage`, unless its review has changed since it was read.
+    /// Approves the promotion of `version` of `app` to `stage`, unless the review has changed since the user read it.
+    ///
+    /// As `version`, pass the [`Review::version`] that was shown to the user, including any approval code after the
+    /// `@`.
     ///
     /// # Errors
-    /// Those of [`candidate`](Self::candidate) and [`approve`](Self::approve).
+    /// Fails in the same cases as [`candidate`](Self::candidate) and [`approve`](Self::approve).
     pub async fn approve_version(
         &self,
         app: &str,
@@ -52,7 +58,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     }
 }
 
-/// Returns the candidates with exactly this version, or else those with its tag.
+/// Returns the candidates whose version equals `version`. If there are none, returns the candidates with the same tag,
+/// ignoring everything after the `@`.
 pub fn with_version(mut candidates: Vec<Review>, version: &str) -> Vec<Review> {
     if candidates.iter().any(|review| review.version == version) {
         candidates.retain(|review| review.version == version);
@@ -65,7 +72,10 @@ pub fn with_version(mut candidates: Vec<Review>, version: &str) -> Vec<Review> {
     candidates
 }
 
-/// Reviews those of the promotions for `target` that change `app`, in the order of [`Project::candidates`].
+/// Builds a review for each of `promotions` that changes `app` in the Stage `target`, sorted as in
+/// [`Project::candidates`].
+///
+/// `others` are the app's Stages in the project's other Landscapes.
 pub fn reviews_of(
     app: &str,
     mut promotions: Vec<Arc<VectorPromotion>>,

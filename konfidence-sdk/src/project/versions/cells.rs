@@ -19,33 +19,34 @@ use super::LandscapeStage;
 /// The version of a Stage that has not read git.
 pub(super) const UNREAD: &str = "?";
 
-/// The state of a version in a stage, from the least to the most urgent.
+/// The state of a version in a stage. The variants are ordered by how urgently they need attention, least urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
 pub enum State {
-    /// It was seen to run, and no failure of it has been seen since.
+    /// Konfidence has seen the version running in this stage, and has seen no failure since.
     Running,
-    /// A person has committed it to this stage.
+    /// The version is running, but someone committed it directly to this stage instead of promoting it.
     Hotfix,
-    /// It has yet to run in the stage before this one.
+    /// The version cannot be promoted to this stage until it has run in the source stage.
     WaitsForSource,
-    /// It is being committed, applied or checked.
+    /// The version is being released: committed to git, applied by Argo CD or Flux, or verified by the stage's checks.
     Deploying,
-    /// A gate of a policy is closed.
+    /// The version is waiting because one of the stage's gates, such as a soak or a freeze, is closed.
     WaitsForGates,
-    /// Something else holds it, which a [`Note`](super::Note) names.
+    /// The version is blocked for a reason that has no state of its own. A [`Note`](super::Note) in the table gives the
+    /// reason.
     Held,
-    /// Its pull request is open.
+    /// The pull request that releases the version is open and waiting to be merged.
     WaitsForMerge,
-    /// A person has to approve it, or vote for it.
+    /// The version is waiting for a user's approval, or for more votes at an approval gate.
     WaitsForApproval,
-    /// Its release was ended, by a person or before its commit.
+    /// The version's release was aborted, either by a user, or automatically before the version was committed to git.
     Aborted,
-    /// Nothing shows what runs.
+    /// Konfidence cannot determine which version is running, for example because the stage's cluster is unreachable.
     Unknown,
-    /// It has run, and is not ready now.
+    /// The version was released successfully, but its workloads are currently not ready.
     NotReady,
-    /// Its pods, its sync or its checks have failed.
+    /// The version's release has failed, because of failing pods, a failed Argo CD or Flux sync, or a failed check.
     Failed,
 }
 
@@ -68,33 +69,38 @@ impl fmt::Display for State {
     }
 }
 
-/// One component in one stage.
+/// A cell of the version table: one component's current and upcoming versions in one stage.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Cell {
-    /// The name of the Stage object.
+    /// The name of the Stage object that this cell describes.
     pub stage_name: String,
-    /// The version that git has, or the one before it until that runs or fails. It is written as in [`Versions`].
+    /// The component's current version in this stage, in the format that [`Versions`] uses.
+    ///
+    /// This is normally the version in git. While a newly committed version is still deploying, this field keeps the
+    /// previous version until the new one runs or fails.
     pub version: String,
-    /// Its state.
+    /// The state of the current version, such as running or failed.
     pub state: State,
-    /// The version that is on its way or was taken back, and then the one that waits.
+    /// The component's other versions for this stage: first any version that is being released or whose release was
+    /// aborted or reverted, then the candidate that is waiting for promotion.
     pub next: Vec<Next>,
 }
 
-/// A version that has not become that of a [`Cell`].
+/// A version that a [`Cell`] shows next to the current version, because it is waiting, is being released, or was
+/// aborted or reverted.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Next {
-    /// The version.
+    /// The component's version, such as an image tag.
     pub version: String,
-    /// What it waits for, or why it has ended.
+    /// What this version is waiting for, or whether its release failed or was aborted.
     pub state: State,
-    /// Its promotion, if that has not started.
+    /// The name of this version's promotion while that promotion is waiting to start, and `None` otherwise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub promotion: Option<String>,
-    /// Its open pull request.
+    /// The URL of the open pull request that releases this version, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
 }

@@ -12,9 +12,11 @@ use super::cells::{State, reported};
 use crate::policy::GateState;
 use crate::promotion::PromotionOverview;
 
-/// Returns whether a promotion through git is not worth a person's look. It can still be approved by its name.
+/// Returns whether a waiting promotion through git should be left out when Konfidence suggests what to approve.
 ///
-/// It has failed in its source or will never run there, or it only offers the version that a hotfix has replaced.
+/// That is the case if the promotion's version has failed in the source stage or will never run there, or if the
+/// promotion would only bring back the version that a hotfix replaced. A user can still approve such a promotion by its
+/// name.
 pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &Stage) -> bool {
     let vector = &promotion.spec.vector;
     if let Some(offer) = promotion.value(&OFFER).filter(|offer| offer.renews.is_some()) {

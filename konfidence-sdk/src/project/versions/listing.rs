@@ -14,7 +14,10 @@ use crate::store::{Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondit
 /// The [`Objects`] of each kind, by their namespace or by the name of an object that has none.
 type Copies = HashMap<(TypeId, String), Box<dyn Any + Send>>;
 
-/// A store that never reads anything twice, and so cannot write.
+/// A read-only, caching wrapper around a store, for building a report about a whole project.
+///
+/// The wrapper lists each resource kind once in each namespace, and answers later reads from that list. All writes
+/// fail.
 #[derive(Clone)]
 pub struct Listing {
     store: Arc<dyn ReleaseStore>,
@@ -52,7 +55,7 @@ impl<K: Object> Objects<K> {
 }
 
 impl Listing {
-    /// Returns one that has read nothing yet.
+    /// Wraps `store`, starting with an empty cache.
     pub fn over(store: impl ReleaseStore + 'static) -> Self {
         Self { store: Arc::new(store), copies: Arc::default() }
     }
@@ -82,7 +85,10 @@ impl Listing {
 }
 
 fn refusal<K: Object>(key: &Key<K>) -> StoreError {
-    StoreError::Forbidden { object: ObjectRef::named(key), message: "a report writes nothing".into() }
+    StoreError::Forbidden {
+        object: ObjectRef::named(key),
+        message: "this store is a read-only cache for reports, and cannot write".into(),
+    }
 }
 
 #[async_trait]

@@ -1,8 +1,9 @@
-//! Which versions each stage has, what waits, and what that would change (V40 to V44).
+//! The versions in each stage, the candidates that wait for promotion, and what each candidate would change.
 //!
-//! [`Project::versions`] returns the table that `konfidence status` and the console show for a project that is released through git.
-//! [`Project::candidates`] returns what waits for one app and stage. [`Project::approve_version`] approves one of those.
-//! [`Versions`] compares vectors of any form.
+//! For a project that is released through git, [`Project::versions`] returns the table that `konfidence status` and the
+//! web console show. [`Project::candidates`] lists the versions of one app that wait for promotion to one stage, and
+//! [`Project::approve_version`] approves one of these candidates. [`Versions`] compares the component versions of any
+//! two vectors.
 
 mod candidates;
 mod cells;
@@ -32,7 +33,7 @@ use crate::git::project::internal::{LandscapeStage, review};
 use crate::promotion::Phase;
 use crate::store::{Key, Query, StoreError};
 
-/// What the command and the console need besides. It is not promised to other programs.
+/// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
 pub mod internal {
     pub use konfidence_sdk_core::internal::versions::{abbreviated, tag};
 
@@ -41,11 +42,12 @@ pub mod internal {
     pub use super::listing::Listing;
     pub use super::notes::summary;
     pub use super::table::{hide_settled_apps, table};
-    /// Its name in earlier releases.
+    /// The former name of `LandscapeStage`, kept for compatibility.
     pub use crate::git::project::internal::LandscapeStage as Placed;
     pub use crate::git::project::internal::{LandscapeStage, review};
 
-    /// Returns the vectors that git has had in the Stage of an app, and in which a component has `version`.
+    /// Searches the git history recorded on an app's Stage, and returns the vectors in which some component has
+    /// `version`.
     pub fn vectors_with(stage: &konfidence_types::Stage, version: &str) -> Vec<String> {
         let has_version = |vector: &String| {
             super::Versions::in_name(vector)
@@ -55,18 +57,20 @@ pub mod internal {
         entries.into_iter().map(|entry| entry.vector).filter(has_version).collect()
     }
 
-    /// Returns whether a Stage belongs to an app, which then has the same name.
+    /// Returns whether `stage` tracks a single app of a project that lists `apps`. Such a Stage is named after its app.
     pub fn is_of_app(stage: &konfidence_types::Stage) -> bool {
         use konfidence_sdk_core::internal::marks::{Marked, apps};
         stage.has(&apps::IN_GIT)
     }
 
-    /// Returns whether another updater writes the versions of a Stage.
+    /// Returns whether `stage` is read-only because another tool, such as Flux's image automation, updates its versions
+    /// in git.
     pub fn is_read_only(stage: &konfidence_types::Stage) -> bool {
         konfidence_sdk_core::internal::marks::apps::InGit::of(stage).is_read_only
     }
 
-    /// Returns whether a Stage shows that it is released through git.
+    /// Returns whether `stage` is released through git, judging only by what the controllers have recorded on the
+    /// Stage.
     pub fn is_through_git(stage: &konfidence_types::Stage) -> bool {
         use konfidence_sdk_core::internal::marks::{Marked, apps, ledger};
         stage.has(&ledger::LEDGER) || stage.has(&apps::IN_GIT)
@@ -74,33 +78,37 @@ pub mod internal {
 }
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Returns the table of the apps and their versions. `None`: the project is not released through git.
+    /// Returns a table of each app's version in each stage, or `None` if the project is not released through git.
     ///
-    /// It lists each kind once in each namespace, however many apps there are.
+    /// The method sends one list request for each resource kind and namespace, regardless of the number of apps.
     ///
     /// # Errors
-    /// [`ProjectError::Store`] if a read fails. Stages that the user may not read are left out.
+    /// [`ProjectError::Store`] if a read fails. Stages that the user has no permission to read are left out of the
+    /// table.
     pub async fn versions(&self) -> Result<Option<VersionTable>, ProjectError> {
         let mut entry = self.entry(false);
         entry.store = Arc::new(listing::Listing::over(self.store.clone()));
         Ok(Box::pin(entry.versions()).await?)
     }
 
-    /// Returns the promotions that wait to bring `app` to the Landscape `stage`, newest first. Those that have failed in their source come last.
+    /// Returns a review of each unfinished promotion of `app` to the Landscape `stage`, newest first.
     ///
-    /// In a project with `components`, those are the ones that change the component `app`.
+    /// Candidates that have failed in their source stage are listed last. In a project that lists `components` instead
+    /// of `apps`, pass a component's name as `app` to get the promotions that change this component.
     ///
     /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if there is no such stage, and [`ProjectError::Store`] if a read fails.
+    /// [`ProjectError::UnknownLandscape`] if the project has no Landscape named `stage`, and [`ProjectError::Store`] if
+    /// a read fails.
     pub async fn candidates(&self, app: &str, stage: &str) -> Result<Vec<Review>, ProjectError> {
         Box::pin(self.entry(false).reviews(app, stage, |promotion, _| !Phase::of_promotion(promotion).is_terminal()))
             .await
     }
 
-    /// Returns the review of a promotion that has started and that git does not have yet, such as one whose pull request is open.
+    /// Returns the review of the promotion of `app` to `stage` that has started but is not in the stage's branch yet,
+    /// for example because its pull request is still open.
     ///
     /// # Errors
-    /// Those of [`candidates`](Self::candidates).
+    /// Fails in the same cases as [`candidates`](Self::candidates).
     #[doc(hidden)]
     pub async fn uncommitted(&self, app: &str, stage: &str) -> Result<Option<Review>, ProjectError> {
         let is_uncommitted = |promotion: &VectorPromotion, target: &LandscapeStage| {

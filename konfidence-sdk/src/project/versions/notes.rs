@@ -17,22 +17,23 @@ use crate::kernel::{Fact, Remedy};
 use crate::policy::{GateKind, StageGates};
 use crate::project::commands::with_project;
 
-/// One thing that has failed or waits in a stage.
+/// A message below the version table that explains why a version has failed or is waiting.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Note {
-    /// The apps or components that it is about. Empty: the whole stage.
+    /// The apps or components that the note is about. The list is empty if the note is about the whole stage.
     pub apps: Vec<String>,
-    /// The Landscape. Empty: the whole project.
+    /// The name of the Landscape that the note is about. The name is empty if the note is about the whole project.
     pub stage: String,
-    /// The state that it explains.
+    /// The state in the version table that this note explains, such as failed or held.
     pub state: State,
-    /// The statement, with its commands in backquotes. It is not escaped.
+    /// The note's message, with any suggested commands in backticks. Escape it before you display it in HTML or a
+    /// terminal.
     pub text: String,
 }
 
 impl Note {
-    /// Returns what it is about, such as `cart in prod`.
+    /// Returns a label for the apps and the stage that the note is about, such as `cart in prod`.
     pub fn subject(&self) -> String {
         match (&*self.apps, &*self.stage) {
             ([], "") => "project".into(),
@@ -78,7 +79,7 @@ pub(super) fn of_new_apps(template: &VectorTemplate) -> Vec<Note> {
     lines.map(|line| Note { apps: Vec::new(), stage: String::new(), state: State::Held, text: line.into() }).collect()
 }
 
-/// Returns all that a Stage says about itself, as one note.
+/// Combines the problems and remarks that a Stage reports, mainly in its conditions, into a single note.
 pub fn summary(project: &str, landscape_stage: &LandscapeStage) -> Note {
     let (state, apps) = affected(landscape_stage);
     let mut texts = of_conditions(landscape_stage, state);
@@ -98,7 +99,10 @@ pub(super) fn affected(landscape_stage: &LandscapeStage) -> (State, Vec<String>)
 pub(super) fn of_conditions(landscape_stage: &LandscapeStage, worst: State) -> Vec<String> {
     let stage = &*landscape_stage.stage;
     if let Some(edit) = cells::edit(stage) {
-        return vec![format!("{}; until then, the pods are not examined", edit.message)];
+        return vec![format!(
+            "{}; Konfidence does not check this stage's pods until that change in git is resolved",
+            edit.message
+        )];
     }
     let unmet = |type_| reported(stage, type_).filter(|condition| condition.status != "True");
     let cause = reported(stage, CHANGED_BY_HAND).or(reported(stage, UNREADY)).or(unmet(READY));
@@ -109,14 +113,20 @@ pub(super) fn of_conditions(landscape_stage: &LandscapeStage, worst: State) -> V
         .entry(&stage.spec.vector)
         .filter(|entry| is_aborted || entry.failing.is_some())
         .and_then(|entry| entry.arrival.as_ref()?.commits.first());
-    let since = commit.filter(|_| worst == State::Failed).map(|commit| format!("since commit {}, ", commit.id));
-    let mut texts = Vec::from_iter(cause.map(|cause| since.unwrap_or_default() + &cause.message));
+    let mut texts = Vec::from_iter(cause.map(|cause| match commit {
+        Some(commit) if worst == State::Failed => {
+            format!("since commit {commit}, {failure}", commit = commit.id, failure = cause.message)
+        }
+        _ => cause.message.clone(),
+    }));
 
     let aftermath = unmet(RETURNED).or(unmet(SERVING).filter(|_| is_aborted));
     texts.extend(aftermath.map(|condition| condition.message.clone()));
     texts.extend(reported(stage, REMARKS).map(|remarks| remarks.message.clone()));
     if InGit::of(stage).is_read_only {
-        texts.push("read-only: another updater writes this stage, without gates or rollback".into());
+        let text = "read-only: another tool updates this stage's versions in git, so Konfidence applies no gates and \
+                    cannot roll back";
+        texts.push(text.into());
     }
     texts
 }

@@ -22,42 +22,48 @@ use crate::promotion::{FlowOverview, Overview, WaitOverview};
 /// Maximum number of rows of a table that also shows the apps which are the same in all stages.
 const MAX_WHOLE: usize = 10;
 
-/// What is where in a project that is released through git, and what waits. Its texts are not escaped.
+/// The version of each app in each stage of a project that is released through git, and the versions that are waiting.
+///
+/// The table's strings can contain text from the repository or the clusters, so escape them before you display them in
+/// HTML or a terminal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct VersionTable {
-    /// The Landscapes, each after its source.
+    /// The table's columns: the names of the project's Landscapes, ordered so that each stage comes after its source
+    /// stage.
     pub stages: Vec<String>,
-    /// One row for each component, by name.
+    /// One row for each component, sorted by name.
     pub rows: Vec<Row>,
-    /// Why things have failed or wait, the most urgent first.
+    /// Messages that explain why versions have failed or are waiting, most urgent first.
     pub notes: Vec<Note>,
-    /// The newest candidate of each flow that waits for approval.
+    /// The reviews that need a user's decision: the newest candidate of each flow, if that candidate is waiting for
+    /// approval.
     pub decisions: Vec<Review>,
 }
 
-/// One component in all stages.
+/// A row of the version table: one component's versions in all stages.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Row {
-    /// The app or the component, or `APP/COMPONENT` if an app has several.
+    /// The row's label: the name of the app or component, or `APP/COMPONENT` if the app has several components.
     pub name: String,
-    /// One for each of [`VersionTable::stages`]. `None`: that stage does not have it.
+    /// One cell for each stage, in the order of [`VersionTable::stages`]. A cell is `None` if the component does not
+    /// exist in that stage.
     pub cells: Vec<Option<Cell>>,
 }
 
 impl Row {
-    /// Returns the name of its app, without that of the component.
+    /// Returns the name of the row's app, which is the row's name without any `/COMPONENT` suffix.
     pub fn app(&self) -> &str {
         self.name.split('/').next().unwrap_or_default()
     }
 
-    /// Returns its most urgent state.
+    /// Returns the most urgent state of any current or upcoming version in this row.
     pub fn state(&self) -> State {
         self.cells.iter().flatten().map(Cell::urgency).max().unwrap_or(State::Running)
     }
 
-    /// Returns whether all its stages run the same version, and nothing is on its way.
+    /// Returns whether the row's component runs the same version in all stages, with no problem and no pending release.
     pub fn is_settled(&self) -> bool {
         let cells = || self.cells.iter().flatten();
         self.state() == State::Running
@@ -65,7 +71,8 @@ impl Row {
     }
 }
 
-/// Removes the apps that are the same in all stages from a long table, and returns their number.
+/// Shortens a table of more than ten rows by removing the apps that run the same version in all stages and have nothing
+/// pending. Returns the number of apps removed.
 pub fn hide_settled_apps(rows: &mut Vec<Row>) -> usize {
     if rows.len() <= MAX_WHOLE {
         return 0;
@@ -88,7 +95,8 @@ struct Builder<'a> {
     table: VersionTable,
 }
 
-/// Returns the table of `stages`, which are those that the user may read.
+/// Builds the version table from objects that the caller has already read. `stages` are the project's Stages that the
+/// user has permission to read.
 pub fn table(
     overview: &Overview,
     stages: &[LandscapeStage],
@@ -116,7 +124,7 @@ pub fn table(
     let mut table = builder.table;
     let problems = overview.chains.iter().filter_map(|chain| chain.template.as_ref()?.problem.clone());
     table.notes.extend(problems.map(|problem| {
-        let text = format!("no vector is assembled: {problem}");
+        let text = format!("the controllers are not assembling new vectors: {problem}");
         Note { apps: Vec::new(), stage: String::new(), state: State::Held, text }
     }));
     table.notes.extend(templates.iter().flat_map(|template| notes::of_new_apps(template)));
@@ -178,10 +186,10 @@ impl Builder<'_> {
             let stored = self.promotions.get(promotion)?;
             let rejection = stored.status.as_ref()?.rejection.as_ref()?;
             Some(format!(
-                "{} was rejected by {} ({})",
-                stored.spec.vector,
-                rejection.rejected_by,
-                rejection.reason.replace('`', "'")
+                "{vector} was rejected by {user} ({reason})",
+                vector = stored.spec.vector,
+                user = rejection.rejected_by,
+                reason = rejection.reason.replace('`', "'")
             ))
         };
         (wait.reason != "NotCommitted")

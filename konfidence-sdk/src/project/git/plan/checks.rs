@@ -24,14 +24,16 @@ fn refused(why: impl std::fmt::Display) -> PushesError {
 }
 
 impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
-    /// Checks the set-up of a project with `apps`, as `konfidence setup --dry-run` does, and returns what it would change.
+    /// Validates the setup of a project whose `konfidence.yaml` lists `apps`, and returns what the setup would change.
     ///
-    /// It reads the repository, tries the credentials, asks the git host about the branch's protection, finds the objects that
-    /// apply each app, and compares the file's gates with the stored ones.
+    /// Like `konfidence setup --dry-run`, this method changes nothing. It reads the repository, tests the git
+    /// credentials, asks the git host about branch protection, finds the Argo CD or Flux objects that deploy each app,
+    /// and compares the gates in the file with the gates in the cluster.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] if the file has a mistake, the repository cannot be written, a namespace or a field belongs to
-    /// another project, or two stages would observe the same workload. [`ProjectError::Store`] if a read fails.
+    /// [`ProjectError::Push`] if the file is invalid, the credentials cannot push to the repository, a namespace or a
+    /// version field belongs to another project, or two stages would watch the same workload. [`ProjectError::Store`]
+    /// if a read fails.
     pub async fn plan_setup(&self, request: &SetupRequest, host: &impl SetupHost) -> Result<SetupPlan, ProjectError> {
         let entry = self.entry(false);
         let apps = parse(&request.file, &self.name).map_err(PushesError::Invalid)?;
@@ -55,7 +57,7 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         summary.extend(troubles.chain(&gates.warnings).map(|why| format!("warning: {why}")));
         let targets: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
         summary.extend(remarks_on_host(&*request.git, &secret, &targets).await);
-        summary.extend(gates.loosened.iter().map(|sentence| format!("loosened: {sentence}")));
+        summary.extend(gates.loosened.iter().map(|sentence| format!("setup loosens a gate or check: {sentence}")));
 
         let mut common = vec![json!(secret)];
         common.extend(expansion.common_objects(&changes, !request.hides_pods, &record));
@@ -89,10 +91,12 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
 }
 
 fn parse(file: &str, project: &str) -> Result<Apps, String> {
-    let apps = Apps::parse(file).ok_or("the file has no key `apps`; `konfidence init` proposes one")??;
+    let apps =
+        Apps::parse(file).ok_or("konfidence.yaml has no `apps` key; run `konfidence init` for suggestions")??;
     apps.validate_checks(mistake_in_check)?;
     if apps.project.name != project {
-        return Err(format!("the file is for the project {}, and not for {project}; open that one", apps.project.name));
+        let other = &apps.project.name;
+        return Err(format!("konfidence.yaml is for the project {other}, not {project}; open {other} instead"));
     }
     Ok(apps)
 }
@@ -132,7 +136,7 @@ async fn find_apps<'a>(
 
 /// Waits twice as long as for a controller, so that a port can give a cluster up after a minute and say why.
 async fn wait_for_clusters(patience: &mut Patience, host: &impl SetupHost) -> Result<(), PushesError> {
-    patience.spend("a cluster has not listed its objects within two minutes; check that it can be reached")?;
+    patience.spend("a stage's cluster did not answer a list request within two minutes; check that it is reachable")?;
     host.pause(PACE * 2).await;
     Ok(())
 }

@@ -17,30 +17,43 @@ use crate::git::project::internal::GateChanges;
 use crate::git::{Clusters, Credentials, Git};
 use crate::store::Key;
 
-/// What an admin asks of [`Project::plan_setup`](crate::project::Project::plan_setup). The options are those of `konfidence setup`.
+/// The input of [`Project::plan_setup`](crate::project::Project::plan_setup): the project's `konfidence.yaml`, and the
+/// options of `konfidence setup`.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct SetupRequest {
     file: String,
     git: Arc<dyn Git>,
     clusters: Arc<dyn Clusters>,
-    /// The credentials for the repository. Each part that is empty keeps its stored value.
+    /// The credentials for the git repository. Any credential that is left empty keeps the value that an earlier setup
+    /// stored in the project's Secret.
     pub credentials: Credentials,
-    /// Whether the controllers may ask Argo CD or Flux for a refresh.
+    /// Whether to grant the controllers `patch` on the apps' Application and HelmRelease objects, so that the
+    /// controllers can make Argo CD or Flux pick up a commit without waiting for the next poll.
     pub allows_refresh: bool,
-    /// Whether the controllers are denied the pods of their own cluster.
+    /// Whether to leave out the RBAC permission that lets the controllers read pods in the cluster where they run.
     pub hides_pods: bool,
-    /// Whether the Stages that the files no longer have are removed, and their pull requests closed.
+    /// Whether to delete the Stages whose app or stage is no longer in `konfidence.yaml` or the repository, and to
+    /// close those Stages' pull requests.
     pub prunes: bool,
-    /// Whether new apps join by themselves. `None` keeps the last set-up's choice, which is at first `false`.
+    /// Whether the controllers automatically add an app to the project when it appears in the repository and matches a
+    /// pattern.
+    ///
+    /// `None` keeps the setting of the previous setup. The default for the first setup is `false`.
     pub auto_join: Option<bool>,
-    /// The namespaces to search for the objects that apply an app, or `*` for all. An empty list keeps the last set-up's
-    /// choice, which is at first `argocd` and `flux-system`.
+    /// The namespaces in which to search for the Argo CD or Flux objects that deploy each app. `*` means all
+    /// namespaces.
+    ///
+    /// An empty list keeps the setting of the previous setup. The default for the first setup is `argocd` and
+    /// `flux-system`.
     pub search_namespaces: Vec<String>,
 }
 
 impl SetupRequest {
-    /// Creates a request for the text of a `konfidence.yaml` with `apps`, with no option set.
+    /// Creates a request with default options.
+    ///
+    /// `file` is the content of a `konfidence.yaml` that lists `apps`. The setup uses `git` to access the repository,
+    /// and `clusters` to read the stages' clusters.
     pub fn new(file: impl Into<String>, git: Arc<dyn Git>, clusters: Arc<dyn Clusters>) -> Self {
         Self {
             file: file.into(),
@@ -56,18 +69,24 @@ impl SetupRequest {
     }
 }
 
-/// A set-up whose checks have passed. Show it to the admin, and pass it to [`Project::set_up`](crate::project::Project::set_up).
+/// A validated plan of the changes that setting up a project will make.
 ///
-/// Its texts are not escaped.
+/// Show the plan to the admin, and then pass it to [`Project::set_up`](crate::project::Project::set_up). Its strings
+/// can contain text from the repository or the clusters, so escape them before you display them in HTML or a terminal.
 #[non_exhaustive]
 pub struct SetupPlan {
-    /// The versions in git: a header with the stages, and a row for each component.
+    /// A table of the versions that are currently in git. The first row is a header with the stage names, and each
+    /// further row shows one component's version in each stage.
     pub table: Vec<Vec<String>>,
-    /// A sentence about each app or version that is left out or read-only.
+    /// One message for each app or version that the setup leaves out of the project or treats as read-only.
     pub notes: Vec<String>,
-    /// A sentence about each match, change, permission and warning.
+    /// Lines to show to the admin: the Argo CD or Flux objects found for the apps, the changes that the setup makes,
+    /// the permissions that it grants, and any warnings.
     pub summary: Vec<String>,
-    /// What works today, and as errors what does not, or differs from the files. `konfidence doctor` prints these.
+    /// The results of the health checks that `konfidence doctor` prints.
+    ///
+    /// `Ok` describes a check that passed. `Err` describes something that does not work, or a difference between the
+    /// cluster and the project's files.
     pub findings: Vec<Result<String, String>>,
     project: String,
     git: Arc<dyn Git>,
@@ -84,12 +103,14 @@ pub struct SetupPlan {
 }
 
 impl SetupPlan {
-    /// Returns a sentence about each gate or check that the set-up would remove, or change so that it may let more through.
+    /// Returns one message for each gate or check that the setup would remove or could make less strict.
     pub fn loosened_gates(&self) -> &[String] {
         &self.gates.loosened
     }
 
-    /// Confirms the [loosened gates](Self::loosened_gates). A plan that has any is refused without this.
+    /// Confirms that the setup may remove or weaken the gates that [`loosened_gates`](Self::loosened_gates) lists.
+    ///
+    /// If that list is not empty, applying the plan fails unless this method was called first.
     pub fn allow_loosening(&mut self) {
         self.may_loosen = true;
     }

@@ -13,8 +13,13 @@ pub(super) fn of_changes(
 ) -> Vec<String> {
     let mut lines = expansion.describe_matches();
     let gone = changes.gone.keys().cloned().collect::<Vec<_>>().join(", ");
-    let removal = if prunes { "it removes" } else { "only --prune removes what the files no longer have:" };
-    let actions = [("it adds", some_of(&changes.new)), ("it changes", some_of(&changes.changed)), (removal, gone)];
+    let removal = if prunes {
+        "Stages to remove:"
+    } else {
+        "Stages that are no longer in the files (pass --prune to remove them):"
+    };
+    let actions =
+        [("Stages to add:", some_of(&changes.new)), ("Stages to change:", some_of(&changes.changed)), (removal, gone)];
     lines.extend(
         actions.iter().filter(|(_, names)| !names.is_empty()).map(|(action, names)| format!("{action} {names}")),
     );
@@ -31,19 +36,29 @@ pub(super) fn of_grants(expansion: &Expansion<'_>, request: &SetupRequest, recor
         lines.push(format!("the project may write {files} on the branch {branch} of {url}"));
     }
     if expansion.uses_own_cluster() {
-        let pods = if request.hides_pods { "" } else { ", with their pods" };
+        let pods = if request.hides_pods { "" } else { ", including the workloads' pods" };
         lines.push(format!(
-            "the controllers may watch the objects of Argo CD and Flux and the workloads in all namespaces of this cluster{pods}"
+            "the controllers may watch Argo CD objects, Flux objects and workloads in all namespaces of this \
+             cluster{pods}"
         ));
         if request.allows_refresh {
-            let others = if record.auto_join { " and all others in their namespaces" } else { "" };
-            lines
-                .push(format!("they may refresh the apps' Applications and HelmReleases here{others}, and end a sync"));
+            let others = if record.auto_join {
+                " (and any other Application or HelmRelease in the same namespaces)"
+            } else {
+                ""
+            };
+            lines.push(format!(
+                "the controllers may refresh the apps' Applications and HelmReleases in this cluster{others}, and \
+                 terminate a stuck Argo CD sync"
+            ));
         }
     }
     if record.auto_join {
         let objects = some_of(&Vec::from_iter(expansion.observable_by_new_apps(record)));
-        lines.push(format!("new apps that match the patterns join by themselves, and may observe {objects}"));
+        lines.push(format!(
+            "new apps that match the patterns are added to the project automatically, and the controllers may watch \
+             {objects} to check their health"
+        ));
     }
     lines
 }
@@ -56,11 +71,19 @@ pub(super) fn findings(
 ) -> Vec<Result<String, String>> {
     let mut faults = changes.differences();
     if !changes.broken.is_empty() {
-        faults.push(format!("the files of {} are no longer usable; see the notes above", some_of(&changes.broken)));
+        faults.push(format!(
+            "the files in git for the Stages {} now have errors; see the notes above",
+            some_of(&changes.broken)
+        ));
     }
     let unapplied = gates.tightened.iter().chain(&gates.loosened);
-    faults.extend(unapplied.map(|change| format!("not applied yet: {change}; have an admin run `konfidence setup`")));
+    faults.extend(unapplied.map(|change| {
+        format!("a change to the gates is not applied yet: {change}; ask an admin to run `konfidence setup`")
+    }));
     faults.extend_from_slice(&gates.warnings);
-    let proof = format!("the project may push, and its files give {} Stages", expansion.stages.len());
+    let proof = format!(
+        "the project's credentials can push to the repository, and its files define {} Stages",
+        expansion.stages.len()
+    );
     [Ok(proof)].into_iter().chain(faults.into_iter().map(Err)).collect()
 }

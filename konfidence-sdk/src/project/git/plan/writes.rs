@@ -13,19 +13,23 @@ use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::store::{Key, Patch, Query, StoreError};
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Carries out a [plan](Self::plan_setup), and returns sentences about the result. Nothing is committed to git.
+    /// Applies a plan from [`plan_setup`](Self::plan_setup) to the cluster, and returns messages that describe the
+    /// result. Nothing is committed to git.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] if the plan loosens a gate without [consent](SetupPlan::allow_loosening), if one of its policies has
-    /// changed since it was made, or if the controllers do not answer. A new plan goes on where this one has stopped.
+    /// [`ProjectError::Push`] if the plan loosens a gate and [`SetupPlan::allow_loosening`] was not called, if someone
+    /// has changed one of the plan's `StagePolicy` objects since the plan was made, or if waiting for the controllers
+    /// times out. To finish an interrupted setup, make a new plan and call this method again.
     pub async fn set_up(&self, plan: &SetupPlan, host: &impl SetupHost) -> Result<Vec<String>, ProjectError> {
         if plan.project != self.name {
-            return Err(
-                PushesError::Invalid(format!("this plan is for the project {}; open that one", plan.project)).into()
-            );
+            let why = format!("this plan was made for the project {}; open that project to apply it", plan.project);
+            return Err(PushesError::Invalid(why).into());
         }
         if let (Some(first), false) = (plan.loosened_gates().first(), plan.may_loosen) {
-            let why = format!("{first}; confirm all loosened gates with --allow-loosening; nothing was changed");
+            let why = format!(
+                "setup would loosen a gate or check: {first}; pass --allow-loosening to confirm all such changes; \
+                 nothing was changed"
+            );
             return Err(PushesError::Refused(why).into());
         }
         Ok(Box::pin(self.entry(false).carry_out(plan, host)).await?)
@@ -64,9 +68,14 @@ impl Entry<'_> {
         }
         let held = plan.stages.iter().filter(|stage| stage.is_held).count();
         let following = plan.stages.len() - held;
-        let others = if held == 0 { String::new() } else { format!(" (held: {held})") };
+        let others = if held == 0 {
+            String::new()
+        } else {
+            format!(" (Stages on hold because no Argo CD or Flux object could be matched: {held})")
+        };
         lines.push(format!(
-            "{following} Stages follow git{others}, and nothing was committed; next: `konfidence status`"
+            "{following} Stages now track their versions in git{others}, and nothing was committed; next: \
+             `konfidence status`"
         ));
         Ok(lines)
     }
@@ -88,7 +97,7 @@ impl Entry<'_> {
             let stored = self.store.get_live(&key).await?;
             if stored.as_ref().map(|stored| &stored.spec).filter(|stored| !stored.lifted) != shown {
                 return Err(PushesError::Refused(format!(
-                    "StagePolicy {key} has changed meanwhile; run the set-up again"
+                    "StagePolicy {key} was changed after setup read it; run `konfidence setup` again"
                 )));
             }
             let written = if let Some(stored) = stored {
@@ -114,14 +123,15 @@ impl Entry<'_> {
                 let warnings = policies.iter().filter_map(|policy| {
                     let invalid = policy.condition("Ready").filter(|ready| ready.reason == "InvalidPolicy")?;
                     Some(format!(
-                        "warning: {} takes no version until this is corrected: {}",
+                        "warning: nothing is promoted to {} until its invalid StagePolicy is fixed: {}",
                         policy.spec.target.landscape, invalid.message
                     ))
                 });
                 return Ok(warnings.collect());
             };
             let why = format!(
-                "StagePolicy {} has no effect yet: check that the controllers run the domain policy",
+                "StagePolicy {} has no effect yet: check that the controllers are running with the policy domain \
+                 enabled",
                 pending.name_any()
             );
             host.pause(patience.spend(why)?).await;
@@ -130,8 +140,8 @@ impl Entry<'_> {
 
     /// Returns a warning unless a controller reports on the new apps.
     async fn wait_for_new_apps(&self, host: &impl SetupHost) -> Result<Option<String>, PushesError> {
-        const NOBODY: &str =
-            "warning: no controller looks for new apps; install Konfidence with --set domains.git.autoJoin=true";
+        const NOBODY: &str = "warning: no controller is watching git for new apps; install Konfidence with \
+            --set domains.git.autoJoin=true";
         let mut patience = Patience::default();
         while self
             .template()
