@@ -11,7 +11,9 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    # A run without caches needs about three hours of processor time (tests/README.md), and a private repository's runner
+    # has two processors, which may be the two threads of one core.
+    timeout-minutes: 240
     # The test node needs Debian's packages, and root with the right to create namespaces.
     container:
       image: rust:1.95.0-bookworm

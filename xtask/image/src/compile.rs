@@ -87,11 +87,34 @@ impl Architecture {
     }
 }
 
-/// Builds the controllers and the API of `checkout`, and returns their executables.
-pub(crate) fn programs(checkout: &Path, architecture: Architecture) -> Result<[Vec<u8>; 2]> {
-    let packages = [(PROGRAM, PROGRAM), (API, API)];
-    let directory = build(checkout, Linking::Static(architecture), &packages, &[])?;
-    Ok([fs::read(directory.join(PROGRAM))?, fs::read(directory.join(API))?])
+/// Where the two programs of the image come from.
+#[derive(Clone, Copy)]
+pub(crate) enum Programs<'a> {
+    /// They are compiled now.
+    Compile,
+    /// `cargo xtask release --programs` has compiled them, and this directory has its files.
+    Compiled(&'a Path),
+}
+
+impl Programs<'_> {
+    /// Returns the executables of the controllers and of the API.
+    pub(crate) fn executables(self, checkout: &Path, architecture: Architecture) -> Result<[Vec<u8>; 2]> {
+        let [controllers, api] = match self {
+            Self::Compile => {
+                let packages = [(PROGRAM, PROGRAM), (API, API)];
+                let directory = build(checkout, Linking::Static(architecture), &packages, &[])?;
+                [PROGRAM, API].map(|name| directory.join(name))
+            }
+            Self::Compiled(directory) => Self::file_names(architecture).map(|name| directory.join(name)),
+        };
+        let read = |path: PathBuf| fs::read(&path).map_err(|error| format!("cannot read {}: {error}", path.display()));
+        Ok([read(controllers)?, read(api)?])
+    }
+
+    /// Returns the names under which `--programs` stores the two executables.
+    pub(crate) fn file_names(architecture: Architecture) -> [String; 2] {
+        [PROGRAM, API].map(|name| format!("{name}-{architecture}"))
+    }
 }
 
 /// How a program is linked.

@@ -26,7 +26,7 @@ use clap::{Parser, Subcommand};
 
 use crate::attestation::Artifact;
 use crate::command::output;
-use crate::compile::Architecture;
+use crate::compile::{Architecture, Programs};
 use crate::helm::Helm;
 use crate::layout::{Image, Revision};
 
@@ -124,7 +124,7 @@ fn run(arguments: Arguments) -> Result {
     let helms = Helm::read_all(&arguments.helm, &architectures)?;
     if let Some(directory) = arguments.files {
         let [architecture] = architectures[..] else { return Err("--files needs one architecture: set --arch".into()) };
-        let program = program_layer(&checkout, architecture, &helms)?;
+        let program = program_layer(&checkout, architecture, &helms, Programs::Compile)?;
         tar::Archive::new(&program[..]).unpack(directory.join("program"))?;
         return Ok(tar::Archive::new(&layer::data()?[..]).unpack(directory.join("data"))?);
     }
@@ -133,7 +133,7 @@ fn run(arguments: Arguments) -> Result {
     if arguments.verify && revision.is_modified {
         return Err("--verify builds the last commit again: commit or stash your changes".into());
     }
-    let image = build(&checkout, &revision, &architectures, &helms, variant)?;
+    let image = build(&checkout, &revision, &architectures, &helms, variant, Programs::Compile)?;
     let layout = checkout.join(OUTPUT).join("oci");
     println!("built oci:{}:{VERSION} sha256:{}", layout.display(), image.index);
 
@@ -155,18 +155,18 @@ fn run(arguments: Arguments) -> Result {
         let clone = tempfile::tempdir()?;
         let clone = clone.path().canonicalize()?;
         output(Command::new("git").arg("clone").args([&checkout, &clone]))?;
-        build(&clone, &Revision::of(&clone)?, &architectures, &helms, variant)?;
+        build(&clone, &Revision::of(&clone)?, &architectures, &helms, variant, Programs::Compile)?;
         verify::compare(&checkout.join(OUTPUT), &clone.join(OUTPUT))?;
         println!("a build in another directory gives the same bytes");
     }
     Ok(())
 }
 
-fn program_layer(checkout: &Path, architecture: Architecture, helms: &[Helm]) -> Result<Vec<u8>> {
+fn program_layer(checkout: &Path, architecture: Architecture, helms: &[Helm], source: Programs) -> Result<Vec<u8>> {
     // First, so that a missing text is reported before minutes of compilation.
     let mut others = licenses::collect(checkout, Artifact::Image, &architecture.target(), Some(licenses::musl()?))?;
     others.extend(Helm::find(helms, architecture).map(Helm::files).transpose()?.unwrap_or_default());
-    let [controllers, api] = compile::programs(checkout, architecture)?;
+    let [controllers, api] = source.executables(checkout, architecture)?;
     others.push((API.to_owned(), api));
     layer::program(controllers, others)
 }
@@ -178,6 +178,7 @@ fn build(
     architectures: &[Architecture],
     helms: &[Helm],
     variant: Variant,
+    source: Programs,
 ) -> Result<Image> {
     let mut programs = Vec::new();
     for &architecture in architectures {
@@ -186,7 +187,7 @@ fn build(
     }
     // After the downloads, so that a missing package is reported before minutes of compilation.
     for (architecture, layers) in &mut programs {
-        layers.push(program_layer(checkout, *architecture, helms)?);
+        layers.push(program_layer(checkout, *architecture, helms, source)?);
     }
     let directory = checkout.join(OUTPUT);
     if directory.exists() {

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
 
-use crate::compile::{Architecture, Linking};
+use crate::compile::{Architecture, Linking, Programs};
 use crate::helm::Helm;
 use crate::layer::{self, Files};
 use crate::layout::{Image, Revision};
@@ -31,10 +31,13 @@ use prebuilt::Prebuilt;
 
 /// Output directory, relative to a checkout.
 const OUTPUT: &str = "target/release-files";
+/// Output directory of `--programs`, relative to a checkout.
+const PROGRAMS: &str = "target/release-programs";
 const SCRIPT: &str = "install.sh";
 
 const USAGE: &str = "cargo xtask release --repository OWNER/NAME --registry HOST/PATH [OPTIONS]
-       cargo xtask release --repository OWNER/NAME --command-for IMAGE [--git-image IMAGE]
+       cargo xtask release --programs ARCH
+       cargo xtask release --repository OWNER/NAME --command-for IMAGE [--git-image IMAGE] [--arch ARCH]
        cargo xtask release --checksums
        cargo xtask release --publish [--plain-http]
        cargo xtask release VERSION [--no-build]    (records its promises: see tests/released/README.md)";
@@ -45,7 +48,10 @@ pub(crate) struct Arguments {
     /// Build a release whose image will be HOST/PATH/konfidence
     #[arg(long, value_name = "HOST/PATH", group = "step", requires = "repository")]
     registry: Option<Registry>,
-    /// Build only the command, for this machine; IMAGE is the content of image.txt
+    /// Compile only the image's two programs for one architecture, into target/release-programs
+    #[arg(long, value_name = "ARCH", group = "step", conflicts_with_all = ["repository", "git_image", "arch", "helm", "prebuilt", "plain_http"])]
+    programs: Option<Architecture>,
+    /// Build only the command: for this machine, or static for Linux on --arch; IMAGE is the content of image.txt
     #[arg(long, value_name = "IMAGE", group = "step", requires = "repository")]
     command_for: Option<ImageReference>,
     /// Add the files that were copied into the release to SHA256SUMS
@@ -65,8 +71,11 @@ pub(crate) struct Arguments {
     #[arg(long)]
     tag: Option<String>,
     /// Architectures to build; by default all whose Rust target and C compiler are installed
-    #[arg(long, value_delimiter = ',', conflicts_with_all = ["command_for", "checksums", "publish", "prebuilt"])]
+    #[arg(long, value_delimiter = ',', conflicts_with_all = ["checksums", "publish", "prebuilt"])]
     arch: Vec<Architecture>,
+    /// With --registry: take the image's programs from this directory, which has the files of --programs, and build no command
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["programs", "command_for", "checksums", "publish", "prebuilt"])]
+    programs_from: Option<PathBuf>,
     /// Add this static helm to the image, for the domain pipeline; name one for each architecture
     #[arg(long, value_name = "FILE", conflicts_with_all = ["command_for", "checksums", "publish"])]
     helm: Vec<PathBuf>,
@@ -93,12 +102,21 @@ pub(crate) fn run(checkout: &Path, arguments: Arguments) -> Result {
     if arguments.publish {
         return publish::run(&directory, arguments.plain_http);
     }
+    if let Some(architecture) = arguments.programs {
+        let executables = Programs::Compile.executables(checkout, architecture)?;
+        let files = Programs::file_names(architecture).into_iter().zip(executables).collect();
+        return replace(&checkout.join(PROGRAMS), files);
+    }
 
     let repository = arguments.repository.as_ref().ok_or("--repository is missing")?;
     let revision = Revision { source: repository.url(), ..Revision::of(checkout)? };
     if let Some(image) = &arguments.command_for {
         let cli = Cli { checkout, revision: &revision, repository, image, git_image: arguments.git_image.as_ref() };
-        return replace(&directory, cli.compile(Linking::Host)?);
+        let mut files = if arguments.arch.is_empty() { cli.compile(Linking::Host)? } else { Files::new() };
+        for &architecture in &arguments.arch {
+            files.extend(cli.compile(Linking::Static(architecture))?);
+        }
+        return replace(&directory, files);
     }
 
     let registry = arguments.registry.as_ref().ok_or("--registry is missing")?;
@@ -112,12 +130,13 @@ pub(crate) fn run(checkout: &Path, arguments: Arguments) -> Result {
         None => Architecture::select(arguments.arch)?,
     };
     let helms = Helm::read_all(&arguments.helm, &architectures)?;
+    let source = arguments.programs_from.as_deref().map_or(Programs::Compile, Programs::Compiled);
     let mut add_image = |variant| -> Result<ImageReference> {
         let scratch = tempfile::tempdir()?;
         let built = if prebuilt.is_some() { scratch.path().to_owned() } else { checkout.join(crate::OUTPUT) };
         let image = match &prebuilt {
             Some(prebuilt) => prebuilt.image(checkout, &revision, &helms, variant, &built)?,
-            None => crate::build(checkout, &revision, &architectures, &helms, variant)?,
+            None => crate::build(checkout, &revision, &architectures, &helms, variant, source)?,
         };
         files.extend(image_files(&built, &image, variant)?);
         let reference = registry.image(&image);
@@ -129,11 +148,12 @@ pub(crate) fn run(checkout: &Path, arguments: Arguments) -> Result {
 
     files.push((chart::file_name(), chart::package(checkout, &image)?));
     let cli = Cli { checkout, revision: &revision, repository, image: &image, git_image: Some(&git_image) };
-    for architecture in architectures {
-        files.extend(match &prebuilt {
-            Some(prebuilt) => prebuilt.command(&cli)?,
-            None => cli.compile(Linking::Static(architecture))?,
-        });
+    if let Some(prebuilt) = &prebuilt {
+        files.extend(prebuilt.command(&cli)?);
+    } else if arguments.programs_from.is_none() {
+        for architecture in architectures {
+            files.extend(cli.compile(Linking::Static(architecture))?);
+        }
     }
     replace(&directory, files)?;
     checksums::extend(&directory)?;

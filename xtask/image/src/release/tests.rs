@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::names::{ImageReference, Registry, Repository};
 use super::{OUTPUT, chart};
 use crate::command::{checkout, output, version};
-use crate::compile::Architecture;
+use crate::compile::{Architecture, Programs};
 use crate::layout::sha256;
 use crate::tests::skip;
 use crate::verify::{self, Container};
@@ -237,4 +237,16 @@ fn the_action_puts_its_own_version_into_the_path() {
     };
     assert_fails(step("v99.0.0"), "v99.0.0");
     assert!(step("").unwrap().starts_with(&workspace.image()));
+}
+
+#[test]
+fn an_image_takes_the_compiled_programs_of_its_own_architecture() {
+    let directory = tempfile::tempdir().unwrap();
+    for name in Programs::file_names(Architecture::Arm64) {
+        fs::write(directory.path().join(&name), &name).unwrap();
+    }
+    let read = |architecture| Programs::Compiled(directory.path()).executables(Path::new("/nonexistent"), architecture);
+    let executables = read(Architecture::Arm64).unwrap().map(|bytes| String::from_utf8(bytes).unwrap());
+    assert_eq!(executables, ["konfidence-controllers-arm64", "konfidence-api-arm64"]);
+    assert_fails(read(Architecture::Amd64), "konfidence-controllers-amd64");
 }
