@@ -34,6 +34,7 @@
 //! | `cargo xtask release VERSION` | sets the version, and records the work tree as a release in `tests/released/` |
 //! | `cargo xtask release --repository R --registry R` | builds the files of a release into `target/release-files`; `--publish` pushes its image and chart |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
+//! | `cargo xtask publish [--dry-run]` | uploads the crates in the order of their dependencies; with `--dry-run` only packages and checks them |
 //! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
 //! | `cargo xtask test [--pods] [--full]` | runs all checks, format, lints, docs and the ordinary tests; with `--pods` also four releases on real pods and the lints of other features, and with `--full` all further parts |
 //! | `cargo xtask test --changed REV [--list]` | also runs the parts that guard what has changed since `REV`; with `--list` only prints them |
@@ -55,6 +56,7 @@ mod mutants;
 mod openapi;
 mod packages;
 mod program;
+mod publish;
 mod rbac;
 mod release;
 mod statements;
@@ -207,6 +209,12 @@ enum Task {
         #[arg(long)]
         install: bool,
     },
+    /// Upload the crates in the order of their dependencies, and skip those that the registry already has
+    Publish {
+        /// Upload nothing; print the order, package the crates, and run cargo's checks
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Fetch the pinned tools, and print a PATH that has them
     Tools,
     /// Run the checks and the ordinary tests, and further parts on request
@@ -242,6 +250,7 @@ fn main() -> ExitCode {
         Task::Packages { check, install } => {
             packages::run(&root, check).and_then(|()| if install { packages::install(&root) } else { Ok(()) })
         }
+        Task::Publish { dry_run } => publish::run(&root, dry_run),
         Task::Tools => test::fetch().map(|()| println!("{}", real_apiserver::tools::path().display())),
         Task::Test(arguments) => test::run(&root, &arguments),
     };

@@ -15,8 +15,16 @@ pub(crate) struct Package {
     pub(crate) features: BTreeMap<String, Vec<String>>,
     pub(crate) targets: Vec<Target>,
     pub(crate) metadata: Value,
+    dependencies: Vec<Dependency>,
     /// The registries that it may be published to; `None` for all.
     publish: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct Dependency {
+    name: String,
+    /// The required version, which is `*` for a dependency that has only a path.
+    req: String,
 }
 
 #[derive(Deserialize)]
@@ -42,6 +50,11 @@ pub(crate) fn exporter(name: &str) -> &str {
 impl Package {
     pub(crate) fn folder(&self) -> &Path {
         self.manifest_path.parent().unwrap_or(&self.manifest_path)
+    }
+
+    /// Returns whether the crate `name` has to be published before this one. Cargo drops a dev-dependency without a version.
+    pub(crate) fn needs_in_registry(&self, name: &str) -> bool {
+        self.dependencies.iter().any(|dependency| dependency.name == name && dependency.req != "*")
     }
 
     /// Returns the names of its targets of a kind, such as `lib` or `bin`.
