@@ -31,6 +31,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         // The older one is superseded, so a late approval cannot take prod back.
         let late = bakery.approve("to-prod-1", &Request::by("ben")).await;
         assert!(matches!(late, Err(ProjectError::Promotion(Refusal::Superseded { .. }))));
+
+        println!("prod has the vector {}", bakery.vector("eu", "prod").await?.unwrap_or_default());
+        if let Err(refusal) = late {
+            println!("the late approval was refused: {refusal}");
+        }
         Ok(())
     })
 }

@@ -247,7 +247,8 @@ fn compile(root: &Path, report: &Report, niceness: u8) -> TaskResult {
         report.command("clippy", &mut cargo(CLIPPY));
         reuse_clippys_work(&mut rustdoc);
         // The SDK as a third party builds it: without the features that all other steps enable.
-        report.command("clippy with default features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
+        let with_defaults = "clippy --package embedded-tool --features=konfidence-sdk/default -- --deny warnings";
+        report.command("clippy with default features", &mut cargo(with_defaults));
     }
     if report.command("rustdoc", &mut nice(niceness, &rustdoc)) {
         report.step("listing of the public API", || api::list(root, true));

@@ -56,7 +56,7 @@ pub(crate) enum Part {
     Sequences,
     /// A real node as the cluster of an agent: its guide, cut links, a restore of the hub, and bad input
     Clusters,
-    /// `install` and `setup`: the README's commands and an upgrade on a real node, and mistakes and CI's login on a real API server
+    /// `install` and `setup`: the guide's five commands and an upgrade on a real node, and mistakes and CI's login on a real API server
     Install,
     /// Services that push their images at the same moment, on a real node
     Services,
@@ -169,7 +169,8 @@ fn lint_features(root: &Path) -> TaskResult {
         return Ok(());
     }
     // `cargo install` builds the SDK for the command with the stand-ins, but without the features for tests.
-    let installed = ["--package=embedded-tool", "--features=konfidence-sdk/stand-ins"].as_slice();
+    let installed =
+        ["--package=embedded-tool", "--features=konfidence-sdk/default,konfidence-sdk/stand-ins"].as_slice();
     let bare = ["--package=konfidence-sdk", "--no-default-features", "--features=k8s-openapi/v1_36"].as_slice();
     let impact_alone = ["--package=konfidence-cli", "--no-default-features"].as_slice();
     for selection in [installed, bare, impact_alone] {
