@@ -66,8 +66,9 @@ pub(super) const PLACES: &[Row] = {
         row("konfidence-sdk", "git", "generated::apps::stories::v35_a_", In(Simulations)),
         // The part `searches` builds these with optimizations.
         row("konfidence-sdk", "git", "search::long::", Elsewhere),
-        // It writes the data of a release.
+        // These write the data of a release.
         row("konfidence-sdk", "git", "search::released::record", Elsewhere),
+        row("konfidence-sdk", "git", "onboarding::released::record", Elsewhere),
 
         // The other tests of its module run it as their child process.
         row("konfidence-registry", "registry", "cloud::pod", Elsewhere),

@@ -54,7 +54,7 @@ pub(super) struct Team<'a> {
     pub(super) rbac: RefCell<BTreeSet<String>>,
     /// The targets that the admin has created. An apply removes fields only from those.
     own_targets: RefCell<BTreeSet<String>>,
-    clock: Arc<ManualClock>,
+    pub(super) clock: Arc<ManualClock>,
     cluster: Arc<OneCluster>,
     /// The name of each Application, and the `APP/STAGE` that it applies.
     applications: RefCell<Vec<(String, String)>>,
@@ -64,7 +64,17 @@ pub(super) struct Team<'a> {
 /// Runs a story about a repository in which `cart` has v1 in dev and prod.
 pub(super) fn story(action: fn(&Team<'_>)) {
     let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
-    let store = MemoryStore::over(Engine::new(Options::new(clock.clone())));
+    let engine = Engine::new(Options::new(clock.clone()));
+    story_over(engine, clock, |team| {
+        let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "konfidence-system"}});
+        ready(team.apply(&namespace)).unwrap();
+        action(team);
+    });
+}
+
+/// Does the same with the objects that `engine` holds.
+pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl FnOnce(&Team<'_>)) {
+    let store = MemoryStore::over(engine);
     let git = Arc::new(MemoryGit::default());
     let cluster = Arc::new(OneCluster::default());
     for kind in ClusterCache::kinds() {
@@ -97,8 +107,6 @@ pub(super) fn story(action: fn(&Team<'_>)) {
     let project = Project::open(store.clone(), "shop").with_clock(clock.clone());
     let (rbac, own_targets, applications) = Default::default();
     let team = Team { project, git, rbac, own_targets, clock, cluster, applications, turn: RefCell::new(&mut turn) };
-    ready(team.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "konfidence-system"}})))
-        .unwrap();
     team.add("cart/dev", "tag: v1");
     team.add("cart/prod", "tag: v1");
     action(&team);

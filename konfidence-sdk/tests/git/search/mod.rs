@@ -25,6 +25,7 @@ mod short;
 mod world;
 
 use futures::FutureExt;
+pub(crate) use world::collections;
 
 /// Returns the result of a future that never waits, as none does here. Unlike an executor, this can be nested.
 fn ready<T>(future: impl Future<Output = T>) -> T {

@@ -65,7 +65,7 @@ pub(super) struct Running<'a> {
     turn: RefCell<&'a mut dyn FnMut()>,
 }
 
-fn collections(store: &MemoryStore) -> Vec<Collection> {
+pub(crate) fn collections(store: &MemoryStore) -> Vec<Collection> {
     macro_rules! of_kinds {
         ($($kind:ident)+) => { vec![$(store.collection::<$kind>()),+] };
     }
