@@ -9,11 +9,10 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 const IMAGE: &str = r"(/konfidence:|/oci:|KONFIDENCE_TAG=)\d+\.\d+\.\d+";
 
 /// The files that have the version, each with a pattern whose group is the text before it.
-const PLACES: [(&str, &str); 8] = [
+const PLACES: [(&str, &str); 7] = [
     ("Cargo.toml", r#"(?m)^((?:konfidence-.*)?version = "=?)[^"]+"#),
     ("deploy/chart/Chart.yaml", r"(?m)^(version: |appVersion: ).+"),
     ("docs/openapi/openapi.json", r#"(?m)^( {4}"version": ")[^"]+"#),
-    ("README.md", IMAGE),
     ("docs/application/guide.md", IMAGE),
     ("docs/application/start.md", IMAGE),
     ("docs/git/components.md", IMAGE),

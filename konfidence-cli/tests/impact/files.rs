@@ -18,14 +18,9 @@ fn block_below(heading: &str) -> &'static str {
 }
 
 #[test]
-fn the_readme_shows_what_its_impact_prints() {
+fn the_guide_shows_what_its_first_example_prints() {
     let Some(team) = Repository::new() else { return };
-    let blocks: Vec<_> = include_str!("../../../README.md")
-        .split("```")
-        .skip(1)
-        .step_by(2)
-        .skip_while(|block| !block.contains("konfidence impact"))
-        .collect();
+    let blocks: Vec<_> = GUIDE.split("```").skip(1).step_by(2).collect();
     let command = blocks[0].lines().last().unwrap();
     let ended = team.bash(&format!("cd {}/..; {command}", env!("CARGO_MANIFEST_DIR")));
     assert_eq!((ended.code, Some(&*ended.stdout)), (Some(3), blocks[1].strip_prefix("text\n")));

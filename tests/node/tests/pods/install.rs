@@ -9,7 +9,6 @@ use crate::applications::{PAGE, create_namespace};
 use crate::guide::blocks_of;
 use crate::shell::{AGREEING, attempt, run};
 
-const README: &str = include_str!("../../../../README.md");
 const OLD_CHART: &str = "tests/released/data/9967c93/chart.tgz";
 
 /// Goes to the user's folder. The README's registry has a public authority, and a released command knows its image.
@@ -53,7 +52,7 @@ fn clients() -> Requests {
 /// D133
 #[test]
 #[ignore = "runs on a node"]
-fn the_readme_reaches_prod_and_a_mistake_changes_nothing() {
+fn five_commands_reach_prod_and_a_mistake_changes_nothing() {
     let install = "konfidence install --registry $REGISTRY";
     let wrong = r#"echo '{"auths": {"registry.test": {"auth": "YTpi"}}}' >config.json; DOCKER_CONFIG=$PWD"#;
     refuses(&format!("{wrong} {install}"), &["refuses your credentials", "docker login registry.test"]);
@@ -61,13 +60,7 @@ fn the_readme_reaches_prod_and_a_mistake_changes_nothing() {
     refuses(&format!("DOCKER_CONFIG=$PWD/none {install}"), &["the image needs credentials"]);
     assert_eq!(run("kubectl get namespace konfidence-system --ignore-not-found"), "");
 
-    let commands = README
-        .split("```sh\n")
-        .find(|block| block.starts_with("konfidence install"))
-        .unwrap()
-        .split("```")
-        .next()
-        .unwrap();
+    let commands = blocks_of(PAGE, "In short", "sh")[0];
     assert_eq!(commands.lines().count(), 5);
     let printed = user(&format!(
         "{APPLICATION}{}",

@@ -87,7 +87,7 @@ scenarios! {
         ["clusters::guide::an_adoption"];
 
     #[ignore = "needs root; `cargo xtask test --only install` runs it"]
-    five_commands_reach_prod_on_real_pods: ["install::the_readme", "install::a_release"];
+    five_commands_reach_prod_on_real_pods: ["install::five_commands", "install::a_release"];
 
     #[ignore = "needs root; `cargo xtask test --only services` runs it"]
     services_push_their_images_on_real_pods: ["applications::services::"];
