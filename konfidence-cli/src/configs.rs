@@ -88,12 +88,11 @@ impl SuspensionArgs {
             )
         } else {
             let done = cluster.policies().resume_drift_correction(&stage).await?;
-            self.result.report(
-                &*done.object,
-                format!(
-                    "{stage} is resumed: what it runs is applied again, which restores each field that the files set"
-                ),
-            )
+            let effect = match self.app.to {
+                Some(_) => "the controllers continue any commit or revert that was waiting for a person",
+                None => "what it runs is applied again, which restores each field that the files set",
+            };
+            self.result.report(&*done.object, format!("{stage} is resumed: {effect}"))
         }
     }
 }

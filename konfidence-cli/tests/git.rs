@@ -37,12 +37,12 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
     bash(
         "sed 's/^project: shop/project: copy/' konfidence.yaml >kept; mv kept konfidence.yaml; konfidence setup --yes",
     )
-    .fails(3, &["shop-dev-stage writes `dev.yaml cart.image"]);
+    .fails(3, &["shop-dev-stage already writes the field `dev.yaml cart.image"]);
     bash("sed -i 's/^  prod:/&\\n    from: qa/' konfidence.yaml; konfidence doctor")
-        .fails(1, &["stages.prod.from: qa", "(line 15)"]);
+        .fails(1, &["stages.prod.from: `from` must name a stage", "(line 15)"]);
     bash("rm konfidence.yaml").ok();
     assert_eq!(push(r#"$'a"\nb'"#).code, Some(2));
-    push("other.example/cart:1").fails(2, &["is no tag of"]);
+    push("other.example/cart:1").fails(2, &["is not a valid tag for the image"]);
     assert_eq!(log(), "begin\n");
 
     assert_eq!(push("broken").code, Some(6));
@@ -149,7 +149,11 @@ fn init_lists_a_pattern_whose_trial_honours_the_gates() {
         return;
     }
     let printed = run_script(FIRST_STEPS);
-    for note in ["has removed comments", "gates of prod, in real time: approvals", "the checks of prod: errors"] {
+    for note in [
+        "has removed comments",
+        "gates of the stage prod, and does not speed up time for them: approvals",
+        "these checks of the stage prod: errors",
+    ] {
         assert!(printed.contains(note), "{note} in {printed}");
     }
 }

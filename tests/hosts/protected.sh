@@ -44,12 +44,12 @@ SSL_CERT_FILE=$HOME/ca.crt konfidence dev --simulate-git --git-interval 5 --list
 await ^ready cat ~/dev.log
 
 step "setup and doctor name what the protection breaks"
-konfidence setup --yes --ca-file ~/ca.crt | grep 'warning: main demands pull requests, so the commits of dev, prod will be rejected'
-(konfidence doctor || true) | grep 'missing .*people and bots never get; set .git.gateAllPullRequests: true'
+konfidence setup --yes --ca-file ~/ca.crt | grep 'warning: the branch main requires pull requests, so Konfidence.s direct commits for dev, prod will be rejected'
+(konfidence doctor || true) | grep 'missing .*all others are blocked; set .git.gateAllPullRequests: true'
 sed -i 's/provider: gitea/&, gateAllPullRequests: true/; s/dev: {}/dev: {autoMerge: true}/; s/approval: false/&, autoMerge: true/' konfidence.yaml
 publish
 konfidence setup --yes >/dev/null
-await '^ok .*takes no pull request whose status' konfidence doctor
+await '^ok .*cannot be merged into the branch main while its status' konfidence doctor
 await '^0$' sh -c 'konfidence doctor >/dev/null; echo $?'
 
 step "ten apps are merged one after the other"

@@ -114,13 +114,13 @@ fn runs(all: &[Run]) -> Markup {
         @for run in all {
             @let look = if run.has_failed { FAILED } else if !run.has_run { WAITING } else if run.checks.is_empty() { NOTE } else { DONE };
             (look.item(&html! {
-                p { "In " b { (run.stage) } ", it " (run) "." }
+                p { "In " b { (run.stage) } ", this version " (run) "." }
                 @for commit in &run.commits {
                     p.small { (outward(commit.link.as_ref(), &html! { code { (commit.id) } })) " by " bdi { (commit.author) } ": " q { (commit.subject) } }
                 }
             }))
         }
-        @if all.is_empty() { (WAITING.item(&html! { "No other stage has a record of it." })) }
+        @if all.is_empty() { (WAITING.item(&html! { "No other stage has a record of this version." })) }
     } }
 }
 

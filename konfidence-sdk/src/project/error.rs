@@ -29,7 +29,9 @@ pub enum ProjectError {
         message: String,
     },
     /// The project has no Landscape with this name, or the Landscape was not declared with the project's builder.
-    #[error("Landscape {landscape} is not declared; add it with ProjectBuilder::landscape")]
+    #[error(
+        "Landscape {landscape} does not exist; check its name, or create it with `konfidence setup` or ProjectBuilder::landscape"
+    )]
     #[non_exhaustive]
     UnknownLandscape {
         /// The project and the name of the Landscape that was not found.

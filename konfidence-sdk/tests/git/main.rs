@@ -46,7 +46,9 @@ fn v2_a_tag_that_has_moved_is_not_committed() {
     let assembly = Reconciler::over(assembly, world.store.clone(), world.clock.clone(), Arc::new(NoEvents));
     block_on(Runner::new(&assembly, world.store.clone()).run_until_idle()).unwrap();
     world.patch::<Stage>(&json!({"spec": {"vector": world.get::<VectorTemplate>()["status"]["latestVector"]}}));
-    for (content, in_git, text) in [("second", "v1", "has moved"), ("first", "sha-1", "yet to fetch")] {
+    for (content, in_git, text) in
+        [("second", "v1", "points to a different digest"), ("first", "sha-1", "has not fetched")]
+    {
         world.registry.insert_image(&image, "sha-1", content);
         world.run(1);
         world.expect(in_git, "v1", text);
@@ -74,7 +76,7 @@ fn v8_a_persons_value_stays_until_it_is_overwritten_or_adopted() {
     world.expect("v2", "v1", "");
     world.edit("fix");
     world.abort();
-    world.expect("fix", "v1", "another writer");
+    world.expect("fix", "v1", "someone other than Konfidence");
     world.promote("fix");
     world.sync(&json!({}));
     world.expect("fix", "fix", "");
@@ -85,7 +87,7 @@ fn v10_a_target_needs_the_admins_entry() {
     for (settings, text) in [
         (json!({"branch": "prod"}), "may not write the branch prod"),
         (json!({"fields": [{"component": "web", "file": "devil.yaml"}]}), "may not write devil.yaml"),
-        (json!({"fields": [{"component": "web", "file": "dev/../a"}]}), "plain path"),
+        (json!({"fields": [{"component": "web", "file": "dev/../a"}]}), "must be relative"),
         (json!({"message": "{tag}"}), "unknown placeholder"),
         (json!({"observe": ["Deployment/bank/web"]}), "may not observe"),
         (json!({"url": "git@git.example:deploy.git"}), "write https://git.example/deploy"),
@@ -154,9 +156,10 @@ fn v8_a_persons_value_stays_when_its_file_moves() {
 fn v5_v10_v15_stages_share_no_field_and_no_evidence() {
     let other_field = json!({"fields": [{"component": "web", "file": "dev/prod.yaml", "path": "tag"}]});
     let other_object = json!({"observe": ["Application/shop/prod"], "fields": [{"component": "www", "file": FILE, "path": "\"tag\""}]});
-    for (settings, in_git, text) in
-        [(other_object, "v1", "prod has the field"), (other_field, "v2", "is observed by prod too")]
-    {
+    for (settings, in_git, text) in [
+        (other_object, "v1", "and the stage prod both keep their version"),
+        (other_field, "v2", "is also observed for the stage prod"),
+    ] {
         let world = World::new(&json!({}));
         let mut target = world.get::<DeploymentTarget>()["spec"].take();
         json_patch::merge(&mut target["git"], &settings);
@@ -284,7 +287,7 @@ fn v50_a_record_that_does_not_parse_is_kept_until_a_person_rebuilds_it() {
     let world = World::new(&json!({}));
     world.patch::<DeploymentTarget>(&json!({"status": {"git": r#"{"serial": "#}}));
     world.promote("v2");
-    world.expect("v1", "v1", "rebuild the record from git with `konfidence resume stage/dev`");
+    world.expect("v1", "v1", "rebuild the state from git with `konfidence resume stage/dev`");
     assert_eq!(world.get::<DeploymentTarget>()["status"]["git"], r#"{"serial": "#);
     world.annotate("drift-correction", Some(&world.clock.now().to_string()));
     world.sync(&json!({}));

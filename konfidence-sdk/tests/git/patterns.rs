@@ -97,27 +97,27 @@ fn v26_v27_v28_each_mistake_gets_its_cause() {
     let good = ("a/web/STAGE", "tag: vTAG");
     let second = ", {name: copy, fields: [{file: 'a/web/{stage}', path: tag}], argocd: cd/copy}";
     for (more, files, expected) in [
-        ("", &[good][..], "web v2 - v1\nweb: it lacks a stage between dev and prod"),
+        ("", &[good][..], "web v2 - v1\nweb: the app is missing from a stage between dev and prod"),
         (
             "",
             &[("a/web/dev", "[{name: x, tag: x2}, {name: y, tag: y2}]"), ("a/web/qa", "[{name: y, tag: y1}]")],
-            "web y2 y1 -\nweb: x is left alone",
+            "web y2 y1 -\nweb: the component x will not be promoted",
         ),
-        ("", &[("web/STAGE", "tag: v1")], "refused: */{app}/{stage} matches no file"),
-        ("", &[("a/web/STAGE", "version: v1")], "refused: `**.tag` matches no version"),
-        ("", &[good, ("b/web/STAGE", "tag: v1")], "refused: a/web and b/web both give the name web"),
-        ("", &[good], "qa has no version of its own for web"),
-        ("", &[good], "`except` has wbe"),
-        ("", &[good, ("a/cart/dev", "{a: &t v1, tag: *t}")], "this is an alias"),
-        (second, &[good], "refused: dev/copy and dev/web both have the field"),
-        ("", &[good, ("a/cart", "")], "cart is left out: a/cart is a symbolic link"),
-        ("", &[good, ("a/My_App/dev", "tag: v1")], "My_App is left out: the name"),
-        ("", &[good, ("a/cart/dev", "tag: [")], "cart is left out: a/cart/dev:"),
-        ("", &[good, ("a/web/qa", "tag: v1 # $imagepolicy")], "another updater: qa/web"),
+        ("", &[("web/STAGE", "tag: v1")], "refused: the pattern */{app}/{stage} matches no file"),
+        ("", &[("a/web/STAGE", "version: v1")], "refused: the field `**.tag` matches no version"),
+        ("", &[good, ("b/web/STAGE", "tag: v1")], "refused: the paths a/web and b/web both result in the app name web"),
+        ("", &[good], "the stage qa set no version for web"),
+        ("", &[good], "wbe in `except` matches no app"),
+        ("", &[good, ("a/cart/dev", "{a: &t v1, tag: *t}")], "points to a YAML alias"),
+        (second, &[good], "refused: dev/copy and dev/web would both write their version to the same field"),
+        ("", &[good, ("a/cart", "")], "cart is left out of the project: a/cart is a symbolic link"),
+        ("", &[good, ("a/My_App/dev", "tag: v1")], "My_App is left out of the project: the name"),
+        ("", &[good, ("a/cart/dev", "tag: [")], "cart is left out of the project: a/cart/dev:"),
+        ("", &[good, ("a/web/qa", "tag: v1 # $imagepolicy")], "another update tool: qa/web"),
     ] {
         let found = expand(&file(more), tree(files));
         assert!(found.contains(expected), "{found}");
     }
     let files = (0..2001).map(|number| (format!("a/app{number}/dev"), String::new())).collect();
-    assert!(expand(&file(""), Tree { files, ..Tree::default() }).contains("give 2001 Stages"));
+    assert!(expand(&file(""), Tree { files, ..Tree::default() }).contains("create 2001 Stages"));
 }

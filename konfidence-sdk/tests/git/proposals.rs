@@ -20,7 +20,7 @@ fn v11_v12_a_pull_request_outlasts_a_freeze_but_not_an_edit() {
     world.promote("v2");
     world.annotate("mark", Some(CLOSED));
     world.run(86_400);
-    world.expect("v1", "v1", "pulls/1 waits for its merge");
+    world.expect("v1", "v1", "pulls/1 is waiting to be merged");
     assert_eq!(world.host.state().gates.last().map(|(_, are_open)| *are_open), Some(false));
     assert_ne!(world.host.state().cancellations, 0);
     world.edit("fix");
@@ -43,7 +43,7 @@ fn v24_only_our_own_head_is_merged_and_each_head_has_a_status() {
     // What another writer pushes to the branch, and then the tag in git, the status of the new head, and what the Stage says.
     for (file, text, in_git, status, says) in [
         (FILE, "tag: v2", "v2", true, ""),
-        (FILE, "tag: v9", "v1", false, "pushed other versions"),
+        (FILE, "tag: v9", "v1", false, "changed the versions in this pull request"),
         (FILE, "tag: v2\nreplicas: 9", "v1", true, "merge it by hand"),
         ("dev/config.yaml", "", "v1", true, "merge it by hand"),
     ] {

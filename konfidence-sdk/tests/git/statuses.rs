@@ -22,29 +22,29 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
             json!({"sync": {"revision": old}, "operationState": {"syncResult": {"revision": old}}}),
             "v2",
             "v1",
-            "yet to fetch",
+            "has not fetched",
         ),
-        (json!({"sync": {"comparedTo": {"source": {"path": "old"}}}}), "v2", "v1", "waits for Argo CD to compare"),
+        (json!({"sync": {"comparedTo": {"source": {"path": "old"}}}}), "v2", "v1", "has not compared it with git yet"),
         (
             json!({"sync": {"status": "Unknown", "revision": "main"}, "operationState": null}),
             "v1",
             "v1",
-            "cannot be compared",
+            "cannot compare",
         ),
         (json!({"sync": {"status": "Unknown"}, "health": {"status": "Degraded"}}), "v1", "v1", "is Degraded"),
         (
             json!({"operationState": {"phase": "Running", "message": "Waiting for pruning confirmation of v1/Secret/old"}}),
             "v2",
             "v1",
-            "until a person confirms what it prunes",
+            "to confirm pruning",
         ),
         (
             json!({"operationState": {"phase": "Failed", "syncResult": {"revision": "f".repeat(40)}}}),
             "v2",
             "v1",
-            "has not been read yet",
+            "has not read from git yet",
         ),
-        (json!({"reconciledAt": "0"}), "v2", "v1", "to assess it"),
+        (json!({"reconciledAt": "0"}), "v2", "v1", "has not reassessed"),
         (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
         (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),
         (json!({"health": {"status": "Degraded"}}), "v1", "v1", "Degraded"),
@@ -174,8 +174,8 @@ fn v13_a_hydrator_reports_the_commit_that_it_has_rendered() {
     // Whether it has rendered our commit, its present operation, the image that runs, and the outcome as in the first table.
     for (has_rendered, operation, image, in_git, active, text) in [
         (true, json!({}), "web:v2", "v2", "v2", ""),
-        (false, json!({}), "web:v1", "v2", "v1", "yet to fetch"),
-        (false, failed, "web:v1", "v1", "v1", "cannot be hydrated: no such chart"),
+        (false, json!({}), "web:v1", "v2", "v1", "has not fetched"),
+        (false, failed, "web:v1", "v1", "v1", "cannot hydrate Application shop/dev: no such chart"),
     ] {
         let world = World::new(&json!({}));
         let hydrator = json!({
@@ -223,7 +223,7 @@ fn v13_a_kustomization_may_read_another_repositorys_main() {
     apply("v1");
     world.promote("v2");
     assert!(
-        world.active() == "v1" && world.conditions().contains("has yet to get the new version"),
+        world.active() == "v1" && world.conditions().contains("has not received the new version"),
         "{}",
         world.conditions()
     );

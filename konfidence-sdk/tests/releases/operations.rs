@@ -28,7 +28,7 @@ fn d102_a_rollback_to_a_version_skips_gates_steps_and_later_vectors() {
     );
     let endorsed = world.roll_back_to(Some("2")).unwrap();
     assert_eq!((endorsed.overridden.len(), world.state()), (0, (2, 2, 100)));
-    assert_has(&world.roll_back_to(Some("2")).unwrap_err(), "menu:2 already");
+    assert_has(&world.roll_back_to(Some("2")).unwrap_err(), "is already set to registry.example/bakery//menu:2");
     world.roll_back_to(None).unwrap();
     world.wait(HOUR);
     assert_eq!(world.state(), (1, 1, 100));
@@ -38,12 +38,12 @@ fn d102_a_rollback_to_a_version_skips_gates_steps_and_later_vectors() {
 fn d102_an_unknown_or_ambiguous_version_lists_the_choices() {
     let mut world = World::new();
     (1..13).for_each(|version| world.publish("prod", version));
-    assert_has(&world.roll_back_to(Some("2")).unwrap_err(), "name one of 11, 10, 9, 8, 7, 6, 5, 4, 3, or use");
+    assert_has(&world.roll_back_to(Some("2")).unwrap_err(), "choose one of 11, 10, 9, 8, 7, 6, 5, 4, 3, or use");
     let moved = "mirror.example/bakery//menu:11";
     block_on(world.promotions.publish(&world.key("prod"), moved)).unwrap();
     world.wait(1);
     world.publish("prod", 13);
-    assert_has(&world.roll_back_to(Some("11")).unwrap_err(), &format!("name one of {moved}, {}", vector(11)));
+    assert_has(&world.roll_back_to(Some("11")).unwrap_err(), &format!("choose one of {moved}, {}", vector(11)));
     assert_eq!(world.roll_back_to(Some(moved)).unwrap().promotion.spec.vector, moved);
 }
 

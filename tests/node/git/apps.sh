@@ -54,7 +54,7 @@ refuses "$project-prod is Degraded" konfidence doctor
 konfidence push --image web=v2 --wait
 serves dev v2
 approve -m "by hand"
-await 'waits for a sync by hand' conditions prod
+await 'is waiting for a manual sync' conditions prod
 [ "$(answer prod)" = v1 ]
 sync_by_hand
 serves prod v2
@@ -86,7 +86,7 @@ head() { api GET "repos/team/$project/pulls/$1" | grep -oP '"head":.*?"sha":"\K\
 gates() { api GET "repos/team/$project/commits/$(head "$1")/status"; }
 passes() { api POST "repos/team/$project/statuses/$(head "$1")" '{"context": "ci", "state": "success"}' >/dev/null; }
 konfidence rollback stage/dev -m "did not fix #1"
-await 'pulls/2 waits.*once the host allows' conditions dev
+await 'pulls/2 is waiting.*once the git host allows' conditions dev
 api PATCH "repos/team/$project/pulls/2" '{"title": "WIP: not yet"}' >/dev/null
 await 'is a draft' conditions dev
 branch=$(git ls-remote origin 'konfidence/*' | grep "$(head 2)" | cut -f 2)
@@ -95,7 +95,7 @@ git checkout -q FETCH_HEAD
 sed -i 's/tag: v2/tag: v1/' dev/$versions
 git commit -qm "another version" dev/$versions
 git push -q origin "HEAD:$branch"
-await 'pushed other versions' conditions dev
+await 'changed the versions in this pull request' conditions dev
 api PATCH "repos/team/$project/pulls/2" '{"title": "ready"}' >/dev/null
 await '"status":"pending"[^}]*konfidence/gates' gates 2
 

@@ -47,7 +47,7 @@ publish
 setup
 serves dev v1
 serves prod v2
-await 'prod may push' konfidence doctor
+await 'stage prod: Konfidence may push' konfidence doctor
 
 step "a good release, and a rollback"
 konfidence push --image web=v3 --wait
@@ -90,12 +90,12 @@ serves prod v2
 
 step "a hotfix in git is overwritten, and the next one adopted"
 hotfix v6
-await 'another writer' conditions dev
+await 'someone other than Konfidence' conditions dev
 konfidence resume stage/dev
 await v5 in_git dev
 serves dev v5
 hotfix v6
-await 'another writer' conditions dev
+await 'someone other than Konfidence' conditions dev
 konfidence promote to-dev git//versions:web=v6 --wait
 serves dev v6
 

@@ -145,7 +145,7 @@ branch_build() {
     old=$(version prod)
     prod_has 'approval: false'
     commit dev bot -fix-login
-    held "$tag is not a release number like $old"
+    held "$tag is not a plain release number like the current version, $old"
     prod_stays "$old"
     good
 }
@@ -184,7 +184,7 @@ amended() {
     [ "$(open_requests)" = "$request" ]
     status | grep "pulls/$number"
     konfidence rollback "stage/prod/$app" -m "a test"
-    await 'Konfidence closes this pull request' api GET "repos/team/$project/issues/$number/comments"
+    await 'Konfidence has closed this pull request' api GET "repos/team/$project/issues/$number/comments"
     api GET "repos/team/$project/pulls/$number" | jq -e '.state == "closed" and (.merged | not)'
     git ls-remote origin "$branch" | grep "$added"
     tag=$old proposed

@@ -69,8 +69,8 @@ release v3
 proposed
 kubectl -n "$project-staging" create configmap faults --from-literal CRASH=yes
 kubectl -n "$project-staging" delete pods --all
-await '^pending: it fails in staging' gates
-await 'it fails in staging' status
+await '^pending: the version is failing in staging' gates
+await 'the version is failing in staging' status
 # The command that the status names prints the review, with the exact version.
 reviewed() { { konfidence approve web --to prod 2>&1 || true; } | grep -oP -- '--version \K\S+'; }
 await . reviewed
@@ -91,7 +91,7 @@ git pull -q --rebase
 git revert --no-commit "$(git log -1 --format=%H -- apps/web/dev)"
 message='revert web in dev' publish
 await '^$' open_request
-await 'dev has gone back from web v4' status
+await 'dev has reverted web v4' status
 sleep 45
 [ -z "$(open_request)" ]
 prod_has v3

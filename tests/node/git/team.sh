@@ -14,7 +14,7 @@ serves() { await "^$2\$" answer "$1"; in_git "$1" | grep -iq "tag: $2 # stays"; 
 status() { konfidence status | sed -z 's/\n    / /g'; }
 waiting() { konfidence status | grep -oP "konfidence approve \K${app:-}.*"; }
 approve() { await . waiting; waiting | xargs konfidence approve "$@"; }
-pull_request() { await "pulls/$1 waits for its merge" conditions prod; }
+pull_request() { await "pulls/$1 is waiting to be merged" conditions prod; }
 merge() { await '' api POST "repos/team/$project/pulls/$1/merge" "{\"Do\": \"$2\"}"; }
 hotfix() { git pull -q --rebase; sed -i "s/newTag: [^ ]*/newTag: $1/" dev/kustomization.yaml; publish; }
 

@@ -223,7 +223,8 @@ fn of_versions(
             warnings.push(objection);
         }
     }
-    warnings.extend(is_rolled_back(&target.stage, vector).then(|| format!("{stage} has rolled it back before")));
+    warnings
+        .extend(is_rolled_back(&target.stage, vector).then(|| format!("{stage} has rolled this version back before")));
     warnings
 }
 
@@ -264,7 +265,7 @@ fn lost_hotfix(Change { component, from, to, .. }: &Change, ledger: &Ledger, sta
 fn of_change(Change { component, from, to, .. }: &Change, ledger: &Ledger) -> impl Iterator<Item = String> {
     let [from, to] = [from, to].map(|version| tag(version.as_deref().unwrap_or_default()));
     let risk = ledger.databases.get(component).and_then(|image| risk_of_tags(image, from, to));
-    risk.map(|risk| format!("it {risk}"))
+    risk.map(|risk| format!("this release {risk}"))
         .into_iter()
         .chain(tags::against_change(component, from, to).filter(|_| from != to))
 }

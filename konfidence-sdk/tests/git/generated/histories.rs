@@ -209,7 +209,8 @@ impl History {
         if self.hotfix.as_ref().is_some_and(|hotfix| *hotfix != self.in_git["web"]) {
             return Err("a person's value is lost".into());
         }
-        let is_free = !shop.world.conditions().contains("another writer") && !shop.workloads.lack_database;
+        let is_free =
+            !shop.world.conditions().contains("someone other than Konfidence") && !shop.workloads.lack_database;
         let is_overdue = |(name, tag): (&&str, &String)| {
             let rollout = shop.workloads.rollouts.get(name).filter(|rollout| rollout.tag == *tag);
             fault(tag).is_some_and(|it| it == "crash" || it == "pull")

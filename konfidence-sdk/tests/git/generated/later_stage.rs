@@ -72,11 +72,11 @@ fn v46_a_crash_in_the_source_closes_the_status_until_it_ends() {
         shop.promote_to_prod("v2");
         shop.workloads.lack_database = true;
         shop.wait(60);
-        shop.expect_prod(Some(false), "it fails in dev");
-        assert!(shop.world.host.state().last_reason.contains("it fails in dev"));
+        shop.expect_prod(Some(false), "is failing in dev");
+        assert!(shop.world.host.state().last_reason.contains("is failing in dev"));
         shop.workloads.lack_database = false;
         shop.wait(120);
-        shop.expect_prod(Some(true), "waits for its merge");
+        shop.expect_prod(Some(true), "is waiting to be merged");
     }
 }
 
@@ -86,5 +86,5 @@ fn v45_a_revert_in_the_source_closes_the_pull_request() {
     shop.promote_to_prod("v2");
     shop.commit(&shop.first);
     shop.wait(40);
-    shop.expect_prod(None, "dev has gone back from web v2");
+    shop.expect_prod(None, "dev has reverted web v2");
 }

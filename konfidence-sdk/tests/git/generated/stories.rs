@@ -44,7 +44,7 @@ fn v20_a_failing_pod_is_named_at_once_and_then_reverted() {
             shop.release(&[("web", tag)]);
             shop.says_within(120, reason);
             shop.world.host.git.commit("main", "chart/config.yaml", "broken");
-            shop.says_within(100, "a commit of another writer: 0000000 by someone (change chart/config.yaml)");
+            shop.says_within(100, "someone else's commit: 0000000 by someone (change chart/config.yaml)");
             shop.says_within(100, "aborted");
             assert_eq!(shop.in_git(), shop.first);
         }
@@ -116,11 +116,11 @@ fn v21_a_merged_vector_is_judged_beside_a_newer_pull_request() {
     {
         let mut shop = Shop::new(ArgoCd, true, &json!({"pullRequest": true}));
         shop.release(&[("web", tag)]);
-        shop.says_within(20, "waits for its merge");
+        shop.says_within(20, "is waiting to be merged");
         shop.world.host.merge();
         shop.wait(20);
         shop.release(&[("web", newer), ("cart", "v2")]);
-        shop.says_within(20, "pulls/2 waits for its merge");
+        shop.says_within(20, "pulls/2 is waiting to be merged");
         if closes {
             shop.world.host.decline();
         }
@@ -130,7 +130,7 @@ fn v21_a_merged_vector_is_judged_beside_a_newer_pull_request() {
         assert_eq!(shop.in_git()["web"], in_git);
         let text = [
             ("v2", "serving vector git//versions:cart=v1,migrate=v1,report=v1,web=v2"),
-            ("crash", "it has the versions of"),
+            ("crash", "the same new versions as the failed vector"),
             ("v3", "pulls/4 waits"),
         ];
         shop.says_within(0, text.into_iter().find(|(tag, _)| *tag == newer).unwrap().1);
@@ -143,7 +143,7 @@ fn v22_an_adopted_hotfix_is_undone_only_by_a_person() {
         let mut shop = shop(ArgoCd);
         let fixed = with(&shop.first, &[("web", hotfix)]);
         shop.commit(&fixed);
-        shop.says_within(40, "another writer");
+        shop.says_within(40, "someone other than Konfidence");
         shop.promote(&fixed);
         shop.wait(200);
         if hotfix == "fix" {

@@ -64,7 +64,7 @@ fn v73_a_stage_without_approvals_asks_about_new_keys() {
         assert_eq!(team.values("cart/prod"), "tag: v5\na: 2");
         assert_eq!(
             team.plan(&file("approval: false"), |_| ()).unwrap().loosened_gates(),
-            ["prod loses approveConfiguration"]
+            ["the stage prod no longer requires an approval for configuration changes (`approveConfiguration`)"]
         );
     });
 }

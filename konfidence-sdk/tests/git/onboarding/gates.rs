@@ -84,12 +84,12 @@ fn v62_a_gate_is_loosened_only_with_consent() {
         team.commit("cart/dev", "{}");
         has(
             &team.plan(&file(ALL), |_| ()).unwrap().loosened_gates()[0],
-            "prod no longer waits until a version has run in dev",
+            "prod no longer wait until the version has run in dev",
         );
         team.commit("cart/dev", "tag: v1");
         let outdated = team.plan(&file(&ALL.replace("1h", "2h")), |_| ()).unwrap();
         team.set_up(&ALL.replace("1h", "3h"), |_| ());
-        has(&ready(team.project.set_up(&outdated, team)).unwrap_err().to_string(), "has changed meanwhile");
+        has(&ready(team.project.set_up(&outdated, team)).unwrap_err().to_string(), "was changed after setup read it");
     });
 }
 
@@ -121,8 +121,8 @@ fn v62_policies_of_people_stay_and_orphans_are_named() {
         }
         has(&team.plan(&file(ALL), |_| ()).err().unwrap().to_string(), "the StagePolicy slow has a `rollout`");
         let shown = team.set_up("", |request| request.prunes = true);
-        has(&shown, "the StagePolicy renamed names the stage production");
-        has(&shown, "the StagePolicy of-app names the app basket in prod");
+        has(&shown, "the StagePolicy renamed refers to the stage production");
+        has(&shown, "the StagePolicy of-app refers to the app basket in prod");
         assert_eq!(team.all::<StagePolicy>().len(), 3);
     });
 }

@@ -2,6 +2,7 @@
 
 mod configuration;
 mod gates;
+mod released;
 mod world;
 
 use k8s_openapi::api::core::v1::Secret;
@@ -34,7 +35,10 @@ fn v59_a_new_app_joins_behind_the_gates_without_a_commit() {
         team.commit("pay/prod", "tag: v1");
         let head = team.head();
         team.wait();
-        has(&team.status(), "pay | v2 | - |\nproject: prod/pay has not joined: no Application");
+        has(
+            &team.status(),
+            "pay | v2 | - |\nproject: prod/pay was not added to the project automatically: no Application",
+        );
         // An earlier process has crashed after this write.
         let metadata = json!({"namespace": "shop-prod-stage", "name": "pay"});
         ready(team.apply(
@@ -93,17 +97,17 @@ fn v60_no_commit_gets_an_app_around_the_gates() {
         team.add("broken/dev", "tag: [");
         team.wait();
         for why in [
-            "prod/alone has not joined: the app is not in dev",
-            "prod/bot has not joined: a comment marks it",
-            "prod/pair has not joined: that would change the fields, the source or the observed objects of dev/pair",
-            "the files of broken cannot be used",
+            "prod/alone was not added to the project automatically: the app is missing from the source stage dev",
+            "prod/bot was not added to the project automatically: a comment marks",
+            "prod/pair was not added to the project automatically: adding the app would change the existing Stage dev/pair",
+            "cannot use their files: broken",
         ] {
             has(&team.status(), why);
         }
         team.commit("cart/prod", "{}");
         team.add("basket/dev", "tag: v1");
         team.wait();
-        has(&team.status(), "no longer have prod/cart, because that may be a rename");
+        has(&team.status(), "prod/cart disappeared from the repository, so an app may have been renamed");
         assert_eq!(specs(), before);
     });
 }
@@ -134,7 +138,7 @@ fn v56_a_stage_of_another_updater_is_only_shown() {
         team.wait();
         assert_eq!(
             team.status(),
-            "cart | v3 | v2 |\ncart in prod: read-only: another updater writes this stage, without gates or rollback"
+            "cart | v3 | v2 |\ncart in prod: read-only: another tool updates this stage's versions in git"
         );
         let request = Request::by("anna");
         assert!(matches!(

@@ -68,8 +68,13 @@ fn v53_a_freeze_holds_a_later_stages_own_files() {
     let world = world();
     world.give_prod(&freeze());
     for (file, text, is_open, description) in [
-        ("README.md", "", true, "No later stage's own files change. Shared files, such as a base, were not examined"),
-        ("dev/cart.yaml", "tag: 9.0.0", true, "No later stage"),
+        (
+            "README.md",
+            "",
+            true,
+            "No gate applies: the changed files belong to no stage after the first stage. Shared files, such as a Kustomize base, were not examined",
+        ),
+        ("dev/cart.yaml", "tag: 9.0.0", true, "No gate applies"),
         ("staging/config.yaml", "", true, "The gates of staging are open"),
         ("prod/config.yaml", "", false, "prod is held by holidays"),
         ("prod/cart.yaml", "tag: 1.1.0", false, "; cart 1.1.0 has run in staging"),
@@ -87,9 +92,9 @@ fn v53_without_gates_the_status_is_green_and_says_where_a_version_has_run() {
     for (events, text, description) in [
         (&[][..], "tag: 1.1.0", "The gates of prod are open; cart 1.1.0 has run in staging"),
         (&[], "tag: 7.0.0", "cart 7.0.0 has not run in staging"),
-        (&[], "tag: 'a,web=1; rm'", "a version of prod/cart cannot be read in it"),
+        (&[], "tag: 'a,web=1; rm'", "a version for prod/cart is unreadable"),
         (&[Event::CrashStaging], "tag: 1.1.0", "cart 1.1.0 has failed in staging"),
-        (&[Event::RevertDev], "tag: 1.1.0", "dev has gone back from cart 1.1.0"),
+        (&[Event::RevertDev], "tag: 1.1.0", "dev has reverted cart 1.1.0"),
     ] {
         let world = world();
         world.play(events);
@@ -114,7 +119,7 @@ fn v53_a_soak_holds_a_version_and_no_other_change() {
     world.run(|running| running.settle()).unwrap();
     world.expect_status(&soaking, true, "has run in staging");
     world.expect_status(&skipping, false, "staging/cart has not served it; cart 7.0.0 has not run in staging");
-    world.expect_status(&hidden, false, "cannot be read");
+    world.expect_status(&hidden, false, "is unreadable");
 }
 
 #[test]
@@ -137,8 +142,8 @@ fn v54_our_own_pull_request_keeps_its_status() {
     let world = World::restore(Start::named("prod waits for a merge").world());
     let (ours, ..) = world.host.green_pull_requests().remove(0);
     world.play(&[Event::CrashStaging]);
-    world.expect_status(&ours, false, "it fails in staging");
-    world.expect_status(&world.host.propose("konfidence/mine", "README.md", ""), true, "No later stage");
+    world.expect_status(&ours, false, "is failing in staging");
+    world.expect_status(&world.host.propose("konfidence/mine", "README.md", ""), true, "No gate applies");
 }
 
 #[test]
@@ -149,9 +154,12 @@ fn v54_beyond_the_limit_the_forks_are_not_examined() {
     let fork = world.host.propose("fork/new", "README.md", "");
     let events = world.poll(3);
     assert_eq!(world.status_of(&oldest).map(|(is_open, _)| is_open), Some(true));
-    let limit = "Not examined, because more than 100 pull requests are open; close some";
+    let limit = "because more than 100 are open; close some";
     assert_eq!(world.status_of(&fork), Some((false, limit.into())));
-    assert!(matches!(&events[..], [only] if only.starts_with("more than 100 pull requests into main")), "{events:?}");
+    assert!(
+        matches!(&events[..], [only] if only.starts_with("more than 100 pull requests into the branch main")),
+        "{events:?}"
+    );
 
     // New controllers do not know which statuses are green.
     (100..205).for_each(|number| _ = world.host.propose(&number.to_string(), "README.md", ""));

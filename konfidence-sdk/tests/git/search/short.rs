@@ -54,7 +54,7 @@ fn story(start: &str, events: &[Event], in_prod: &str, text: &str) -> World {
 
 #[test]
 fn v46_a_crash_in_the_source_holds_a_version_until_it_ends_or_a_person_consents() {
-    story("prod waits for a freeze", &[CrashStaging, Open], "1.0.0", "it fails in staging");
+    story("prod waits for a freeze", &[CrashStaging, Open], "1.0.0", "is failing in staging");
     story("prod waits for CI", &[CrashStaging, Open, Recover], "1.1.0", "");
     story("prod waits for a merge", &[CrashStaging, Consent, Merge], "1.1.0", "");
 }
@@ -68,7 +68,7 @@ fn v46_a_crash_is_remembered_when_its_pods_are_gone() {
     let world = story("prod waits for a freeze", &[CrashStaging], "1.0.0", "1.1.0 not ready");
     world.facts().cluster("staging").is_scaled_to_zero = true;
     world.play(&[Open]);
-    assert!(world.told().contains("it fails in staging"), "{}", world.told());
+    assert!(world.told().contains("is failing in staging"), "{}", world.told());
     world.play(&[Recover]);
     assert_eq!(world.facts().present("prod").version, "1.1.0");
 }
@@ -76,7 +76,7 @@ fn v46_a_crash_is_remembered_when_its_pods_are_gone() {
 #[test]
 fn v47_consent_does_not_cover_a_further_revert() {
     let events = [CrashStaging, RevertDev, Consent, RevertDevToOldVersion];
-    story("prod waits for a merge", &events, "1.0.0", "dev has gone back from cart 1.1.0");
+    story("prod waits for a merge", &events, "1.0.0", "dev has reverted cart 1.1.0");
 }
 
 #[test]
@@ -106,12 +106,12 @@ fn v48_a_gate_that_is_added_later_holds_a_waiting_version() {
 #[test]
 fn v45_a_revert_counts_although_the_controllers_did_not_see_it() {
     let events = [Pause, RevertDevToOldVersion, Open, Restart];
-    story("prod waits for a freeze", &events, "1.0.0", "dev has gone back from cart 1.1.0");
+    story("prod waits for a freeze", &events, "1.0.0", "dev has reverted cart 1.1.0");
     story(
         "prod waits for a merge",
         &[Pause, RevertDev, RevertDev, Restart],
         "1.0.0",
-        "gone back from cart 1.1.0 before",
+        "reverted cart 1.1.0 in the past",
     );
     story("prod waits for a merge", &[RevertDev, RevertDev, Approve, Merge], "1.1.0", "");
 }
@@ -119,7 +119,8 @@ fn v45_a_revert_counts_although_the_controllers_did_not_see_it() {
 #[test]
 fn v47_a_rejected_hold_can_be_retried() {
     story("prod waits for a freeze", &[CrashStaging, Open, Reject, Recover], "1.0.0", "1.1.0 aborted");
-    let world = story("prod waits for a freeze", &[CrashStaging, Open, Reject], "1.0.0", "anna has rejected it");
+    let world =
+        story("prod waits for a freeze", &[CrashStaging, Open, Reject], "1.0.0", "anna has rejected the promotion");
     ready(world.project().retry_stage("prod", "cart", &Request::by("anna"))).unwrap();
     world.run(|running| {
         running.settle().unwrap();
@@ -166,7 +167,7 @@ fn v48_a_waiting_version_is_offered_again_under_new_rules() {
     let mut settings = world.facts().settings.clone();
     settings.prod = APPROVAL.into();
     let plan = world.run(|running| running.set_up(settings)).unwrap();
-    assert!(matches!(&plan[..], [line] if line.contains("1.1.0") && line.contains("offered again")), "{plan:?}");
+    assert!(matches!(&plan[..], [line] if line.contains("1.1.0") && line.contains("a candidate again")), "{plan:?}");
 
     story("prod waits for a merge", &[RequireApproval], "1.0.0", "1.1.0 waits for approval");
     story("prod waits for a freeze", &[AddStage, Open, Approve], "1.1.0", "1.1.0 | 1.1.0 | 1.1.0 | 1.1.0");
@@ -196,7 +197,7 @@ fn v35_a_rollback_goes_to_a_version_that_was_overtaken_before_it_ran() {
 fn v35_a_rollback_does_not_skip_the_version_that_waits_to_return() {
     let world = story("prod waits for its sync", &[Recover, Hotfix, Approve], "1.1.1", "1.1.0 waits for merge");
     let refusal = ready(world.project().roll_back("prod", "cart", None, &Request::by("anna").comment("slow")));
-    assert!(refusal.is_err_and(|why| why.to_string().contains("cart=1.1.0, which already waits")));
+    assert!(refusal.is_err_and(|why| why.to_string().contains("cart=1.1.0, is already waiting")));
 }
 
 #[test]

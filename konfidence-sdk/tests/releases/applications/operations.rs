@@ -117,11 +117,11 @@ fn d103_a_rollback_does_not_go_to_the_vector_that_serves() {
     landscape.push(2, "");
     push_aborted(&mut landscape, 3, "3 all");
     let refusal = landscape.world.roll_back_to(None).unwrap_err();
-    assert_has(&refusal, "vector:2 serves already; to go further back, add `--to 1`");
+    assert_has(&refusal, "vector:2 is already running; to roll back further, add `--version 1`");
     landscape.world.roll_back_to(Some("1")).unwrap();
     landscape.wait(60);
     assert_eq!(landscape.active(), 1);
-    assert_has(&landscape.world.roll_back_to(None).unwrap_err(), "no earlier vector that was not rolled back");
+    assert_has(&landscape.world.roll_back_to(None).unwrap_err(), "no good vector to return to");
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn l31_a_replaced_hub_learns_what_has_served_and_what_was_rolled_back_from_the_a
     world.write::<Stage>("prod", yaml("spec: {}"));
     world.live(20);
     world.promote(3, "olga", "it serves");
-    assert_has(&world.roll_back_to(None).unwrap_err(), "it remembers no earlier vector");
+    assert_has(&world.roll_back_to(None).unwrap_err(), "the stage's history has no");
     world.resume(false).unwrap();
     assert_eq!(world.roll_back_to(None).unwrap().promotion.spec.vector, vector(1));
 }

@@ -35,7 +35,7 @@ fn a_reported_vector_is_no_target_of_a_rollback_and_passes_no_gate() {
     (2..4).for_each(|version| world.release(version));
     world.policy("main", "gates: [{name: ticket, reported: {users: [ci]}}]");
     report_as_served(&world, &[3, 7, 1]);
-    assert_has(&world.roll_back_to(Some("7")).unwrap_err(), "name one of 2, 1, or use");
+    assert_has(&world.roll_back_to(Some("7")).unwrap_err(), "choose one of 2, 1, or use");
 
     world.promote(7, "olga", "");
     let rollback = json!({"metadata": {"annotations": {"konfidence.cloud/rollback": "it has served"}}});

@@ -46,8 +46,9 @@ fn has_approved_change(candidate: &Candidate) -> bool {
 pub(super) fn of_components(candidate: &Candidate) -> Option<Objection> {
     let source = candidate.settings.source.as_ref().filter(|_| candidate.app.is_some())?;
     let [present, next] = [&candidate.present, &candidate.versions].map(|all| all.iter().map(|(name, _)| name));
-    (!present.eq(next) && !has_approved_change(candidate))
-        .then(|| Objection::new(NeedsApproval, format!("{source} has other components than this stage")))
+    (!present.eq(next) && !has_approved_change(candidate)).then(|| {
+        Objection::new(NeedsApproval, format!("the app has different components in {source} than in this stage"))
+    })
 }
 
 pub(super) fn of_changes(candidate: &Candidate, histories: &Histories, changes: &[Change]) -> Vec<Objection> {
@@ -75,7 +76,10 @@ pub(super) fn of_changes(candidate: &Candidate, histories: &Histories, changes: 
         }
     }
     if candidate.app.as_ref().is_some_and(|app| app.has_skipped_gates) && !has_approved_change(candidate) {
-        all.push(Objection::new(NeedsApproval, "it was committed after the first stage, and so has skipped gates"));
+        all.push(Objection::new(
+            NeedsApproval,
+            "someone committed this version directly to a stage after the first one, so it has skipped gates",
+        ));
     }
     all
 }
@@ -85,9 +89,9 @@ fn of_withdrawal(candidate: &Candidate, withdrawal: &Withdrawal) -> Option<Objec
     let consent = &candidate.consent;
     let subject = format!("{component} {}", tag(version));
     let text = match departure {
-        Departure::Withdrawn => format!("{stage} has gone back from {subject}"),
-        Departure::WithdrawnBefore => format!("{stage} has gone back from {subject} before"),
-        Departure::Unknown => format!("the known history of {stage} does not show what became of {subject}"),
+        Departure::Withdrawn => format!("{stage} has reverted {subject}"),
+        Departure::WithdrawnBefore => format!("{stage} has reverted {subject} in the past"),
+        Departure::Unknown => format!("the known git history of {stage} does not show whether {subject} was reverted"),
     };
     let is_withdrawn_by_source =
         *departure == Departure::Withdrawn && candidate.settings.source.as_ref() == Some(stage);
@@ -113,7 +117,7 @@ fn of_own_history(candidate: &Candidate, app: &AppFacts, own: &VersionHistory, c
     let is_covered = consent.origin == Origin::Person
         || app.is_retried
         || (has_approved_change(candidate) && (consent.shown.is_none() || consent.covers(&key)));
-    let text = format!("this stage has had {component} {} before, and has left it", tag(next));
+    let text = format!("{component} {} was in this stage before, and was replaced or reverted", tag(next));
     (!is_covered).then(|| Objection::new(NeedsApproval, text).with_key(key))
 }
 
@@ -124,13 +128,17 @@ fn against_order(candidate: &Candidate, app: &AppFacts, histories: &Histories, c
     let [old, new] = [present, next].map(tag);
     let (source, history) = histories.earlier.first()?;
     if app.at_set_up.iter().any(|versions| versions.get(component) == Some(next)) {
-        return Some(format!("{source} had {component} {new} at the set-up already, and the set-up releases nothing"));
+        return Some(format!(
+            "{component} {new} was already in {source} when `konfidence setup` ran, so it is not promoted automatically"
+        ));
     }
     match history.had_before(component, present, next) {
         true => None,
-        false if history.is_cut => {
-            Some(format!("the known history of {source} does not reach back to {component} {old}"))
+        false if history.is_cut => Some(format!(
+            "the known git history of {source} does not reach back to this stage's current version, {component} {old}"
+        )),
+        false => {
+            Some(format!("{source} did not have this stage's current version, {component} {old}, before it got {new}"))
         }
-        false => Some(format!("{source} did not have {component} {old} before {new}")),
     }
 }

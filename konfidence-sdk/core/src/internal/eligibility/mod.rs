@@ -140,7 +140,7 @@ fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
     {
         hold(
             "no-pod",
-            format!("no pod has run {component} {version}, because its workloads in {source} have no replicas"),
+            format!("no pod has run {component} {version}, because its workloads in {source} are scaled to zero"),
         );
     }
     all

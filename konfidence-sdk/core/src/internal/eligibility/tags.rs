@@ -110,12 +110,14 @@ pub fn is_higher(present: &str, next: &str) -> bool {
 /// Returns what the two tags alone say against changing the component `name` from `present` to `next`.
 pub fn against_change(name: &str, present: &str, next: &str) -> Option<String> {
     match order_of(present, next) {
-        Some(Ordering::Less) => Some(format!("{name} {next} is lower than {present}")),
+        Some(Ordering::Less) => Some(format!("{name} {next} is lower than the current version, {present}")),
         Some(_) => None,
         None if matches!(parse(present)[..], [Part::Numbers(_)]) => {
-            Some(format!("{name} {next} is not a release number like {present}"))
+            Some(format!("{name} {next} is not a plain release number like the current version, {present}"))
         }
-        None => Some(format!("{name} {next} has another form than {present}, so their order is not known")),
+        None => Some(format!(
+            "{name} {next} has a different tag format than the current version, {present}, so it may be a downgrade"
+        )),
     }
 }
 
@@ -130,10 +132,13 @@ mod tests {
             ("lower", "2027-02-01>2027-01-29 1.4.0-12-g4f2a9c1>1.4.0-3-g9b1c2d3 1.3.0-rc1>1.2.9 1.2.0+42>1.2.0_41"),
             ("lower", "main-4f2a9c1-1798884000>main-9b1c2d3-1798880000 7.1-alpine3.18>7.1-alpine3.9"),
             ("lower", "123456789012345678901234567890>123456789012345678901234567889 20270201T0900>20270129T1015"),
-            ("not a release", "v174>4f2a9c1 v174>9472011 1.2.0>1.3.0-rc1 1.2.0>1.2.1-fix-cart 1.2.0>pr-45"),
-            ("not a release", "1.2.0>latest 1.2.0>83 1.2.0>é"),
-            ("another form", "4f2a9c1>latest latest>1.2.0 main-4f2a9c1>cart-9b1c2d3 7.1-alpine>7.2 pr-45>1.2.0"),
-            ("another form", "1.3.0-rc1>latest 1.3.0-rc1-alpine>1.3.0 4f2a9c1>83"),
+            ("not a plain release", "v174>4f2a9c1 v174>9472011 1.2.0>1.3.0-rc1 1.2.0>1.2.1-fix-cart 1.2.0>pr-45"),
+            ("not a plain release", "1.2.0>latest 1.2.0>83 1.2.0>é"),
+            (
+                "different tag format",
+                "4f2a9c1>latest latest>1.2.0 main-4f2a9c1>cart-9b1c2d3 7.1-alpine>7.2 pr-45>1.2.0",
+            ),
+            ("different tag format", "1.3.0-rc1>latest 1.3.0-rc1-alpine>1.3.0 4f2a9c1>83"),
             ("nothing", "v21>v174 1.2>v1.3.0 9f2a9c1>1a2b3c4 sha-9f2a9c1>sha-1a2b3c4 7.1-alpine>7.2-alpine"),
             ("nothing", "1.3.0-rc1>1.3.0 1.3.0-rc1>1.3.0-rc2 1.3.0-rc.1-alpine>1.3.0-alpine 2027-01-29>2027-02-01"),
             ("nothing", "1.4.0-3-g9b1c2d3>1.4.0-12-g1234567 main-9f2a9c1-1798880000>main-1234567-1798884000"),

@@ -86,16 +86,21 @@ const CAUSES: [(Change, Effect, &str, bool); 17] = [
         true,
     ),
     (|it| it.candidate.settings.requires_approval = true, NeedsApproval, "prod now requires an approval", true),
-    (|it| it.log("dev", "121"), NeedsApproval, "dev has gone back from web 2", true),
-    (|it| it.log("dev", "0120"), NeedsApproval, "dev has gone back from web 2", true),
-    (|it| it.log("dev", "1213"), NeedsApproval, "dev has gone back from web 2", true),
-    (|it| it.log("staging", "1212"), NeedsApproval, "staging has gone back from web 2 before", true),
-    (|it| it.log("dev", "34"), NeedsApproval, "the known history of dev does not show", true),
+    (|it| it.log("dev", "121"), NeedsApproval, "dev has reverted web 2", true),
+    (|it| it.log("dev", "0120"), NeedsApproval, "dev has reverted web 2", true),
+    (|it| it.log("dev", "1213"), NeedsApproval, "dev has reverted web 2", true),
+    (|it| it.log("staging", "1212"), NeedsApproval, "staging has reverted web 2 in the past", true),
+    (|it| it.log("dev", "34"), NeedsApproval, "the known git history of dev does not show", true),
     (|it| it.log("staging", "02"), NeedsApproval, "staging did not have web 1 before 2", true),
-    (|it| it.histories.own = history("121"), NeedsApproval, "has had web 2 before, and has left it", true),
-    (|it| it.candidate.app.get_or_insert_default().at_set_up = vec![web('2')], NeedsApproval, "at the set-up", true),
+    (|it| it.histories.own = history("121"), NeedsApproval, "web 2 was in this stage before", true),
+    (
+        |it| it.candidate.app.get_or_insert_default().at_set_up = vec![web('2')],
+        NeedsApproval,
+        "when `konfidence setup` ran",
+        true,
+    ),
     (|it| it.candidate.consent.source = Some("qa".into()), Outdated, "qa, but the source of prod is now", false),
-    (|it| it.log("staging", "121"), Withdrawn, "staging has gone back from web 2", false),
+    (|it| it.log("staging", "121"), Withdrawn, "staging has reverted web 2", false),
 ];
 
 #[test]
@@ -159,5 +164,5 @@ fn v45_a_cut_history_is_not_taken_for_the_whole() {
     let mut case = Case::new(|it| it.log("staging", "2"));
     case.histories.earlier[0].1.is_cut = true;
     let text = objections(&case.candidate, &case.histories).remove(0).text;
-    assert_eq!(text, "the known history of staging does not reach back to web 1");
+    assert_eq!(text, "the known git history of staging does not reach back to this stage's current version, web 1");
 }

@@ -18,7 +18,7 @@ fn cart(prod: &str) -> Fleet {
 fn v34_what_differs_at_first_waits_and_five_stay_on_offer() {
     let mut fleet = Fleet::before_the_first_pass(&["cart"], "", false);
     fleet.release("dev/cart", "2-ok");
-    fleet.expect("staging/cart", "1-ok", "dev had cart 2-ok at the set-up already");
+    fleet.expect("staging/cart", "1-ok", "cart 2-ok was already in dev when");
     assert!(fleet.approve("staging/cart"));
     (3..9).for_each(|number| fleet.release("dev/cart", &format!("{number}-ok")));
     fleet.expect("staging/cart", "8-ok", READY);
@@ -47,13 +47,13 @@ fn v30_v33_a_hotfix_passes_a_freeze_and_is_not_overwritten() {
 fn v31_an_adopted_failure_stays_and_goes_no_further() {
     let mut fleet = cart("");
     fleet.release("dev/cart", "2-hook");
-    fleet.expect("dev/cart", "2-hook", "has failed to sync; it was adopted");
+    fleet.expect("dev/cart", "2-hook", "has failed to sync; Konfidence does not revert this version");
     fleet.expect("staging/cart", "1-ok", READY);
     fleet.release("staging/cart", "2-bad");
     fleet.release("dev/cart", "3-staging");
     assert!(fleet.approve("staging/cart"));
     fleet.wait(140);
-    fleet.expect("staging/cart", "3-staging", "would undo a commit of another writer");
+    fleet.expect("staging/cart", "3-staging", "would undo someone else's commit");
     fleet.roll_back("staging/cart").unwrap();
     fleet.wait(40);
     fleet.expect("staging/cart", "1-ok", READY);
@@ -80,9 +80,9 @@ fn v31_an_adoption_that_fails_a_check_is_not_reverted() {
         json!({"rollout": {"steps": [{"traffic": 100, "checks": ["tests"], "timeout": "30s"}], "checks": checks}}),
     );
     fleet.release("dev/cart", "2-ok # $imagepolicy");
-    fleet.expect("dev/cart", "2-ok", "is not reverted because it was adopted");
+    fleet.expect("dev/cart", "2-ok", "does not revert it, because someone else committed it");
     fleet.expect("staging/cart", "1-ok", READY);
-    assert!(fleet.roll_back("dev/cart").unwrap()[0].contains("another updater"));
+    assert!(fleet.roll_back("dev/cart").unwrap()[0].contains("another tool"));
     fleet.wait(40);
     fleet.expect("dev/cart", "1-ok", READY);
 }
@@ -91,13 +91,13 @@ fn v31_an_adoption_that_fails_a_check_is_not_reverted() {
 fn v32_a_revert_withdraws_and_a_second_commit_needs_approval() {
     let mut fleet = cart("from: dev, pullRequest: true");
     fleet.release("dev/cart", "2-ok");
-    fleet.expect("prod/cart", "1-ok", "waits for its merge");
+    fleet.expect("prod/cart", "1-ok", "is waiting to be merged");
     fleet.release("dev/cart", "1-ok");
     assert_eq!(fleet.host.open_request(), None);
     fleet.expect("prod/cart", "1-ok", READY);
-    fleet.expect("staging/cart", "2-ok", "warning: dev has gone back");
+    fleet.expect("staging/cart", "2-ok", "warning: the source stage dev has reverted");
     fleet.release("dev/cart", "2-ok");
-    fleet.expect("prod/cart", "1-ok", "has gone back from cart 2-ok before");
+    fleet.expect("prod/cart", "1-ok", "has reverted cart 2-ok in the past");
     assert_eq!(fleet.host.open_request(), None);
 }
 
@@ -158,7 +158,7 @@ fn v37_v38_each_cluster_confirms_and_any_one_can_fail() {
     let mut fleet = cart("approval: false");
     fleet.paused.insert("us");
     fleet.release("dev/cart", "2-ok");
-    fleet.expect("prod/cart", "2-ok", "in the cluster us has yet to fetch");
+    fleet.expect("prod/cart", "2-ok", "in the cluster us has not fetched");
     fleet.paused.clear();
     fleet.release_approved("cart", "3-eu", &["staging", "prod"]);
     fleet.lost.insert("us");

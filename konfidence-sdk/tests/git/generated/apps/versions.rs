@@ -109,7 +109,7 @@ fn v42_a_pull_request_names_the_checks_that_have_passed() {
     for part in [
         "`1-ok` → `2-ok`",
         "passed checks: smoke",
-        "no check is on record",
+        "no passed checks are recorded",
         "by `someone`",
         "**Not examined:** the impact",
     ] {

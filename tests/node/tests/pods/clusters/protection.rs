@@ -170,7 +170,7 @@ fn rollbacks_need_no_hub(hub: &mut Hub, users: &Requests) {
         r#"curl -sSfk -X PATCH -H "Authorization: Bearer $(grep -o 'eyJ.*' eu.values.yaml)" -H 'Content-Type: application/merge-patch+json' \
             $HUB_URL/apis/konfidence.cloud/v1alpha1/namespaces/shop-eu/stages/eu/status -d '{"status": {"vectorHistory": ["elsewhere.example/vector:7.0.0"]}}'"#,
     );
-    hub.refuses("konfidence rollback stage/eu -n shop --reason it --to 7.0.0", "name one of 4.0.0, 1.0.0, or use");
+    hub.refuses("konfidence rollback stage/eu -n shop --reason it --to 7.0.0", "choose one of 4.0.0, 1.0.0, or use");
 
     // Version 4 is kept, and version 1 has to start again.
     let worker = format!("{EU} exec deploy/worker -- sh -c 'echo $VERSION'");
