@@ -45,7 +45,7 @@ fn an_error_names_the_object_that_is_missing_or_exists() {
         let errors = [
             (project.publish("wine", "bakery//wine:1").await.err(), "bakery/wine does not exist"),
             (project.vector("eu", "prod").await.err(), "/prod does not exist"),
-            (project.vector("us", "dev").await.err(), "Landscape bakery/us is not declared"),
+            (project.vector("us", "dev").await.err(), "Landscape bakery/us does not exist"),
             (bakery().create(store).await.err(), "bakery/menu already exists"),
         ];
         for (error, expected) in errors {
