@@ -72,7 +72,8 @@ impl ProjectBuilder {
         self
     }
 
-    /// Creates the declared objects in `store`, and reconciles each Landscape once to create the Landscape's namespace.
+    /// Creates the declared objects in `store` (a cluster, or a substitute in memory), and reconciles each Landscape
+    /// once to create the Landscape's namespace.
     ///
     /// The project's namespace is created too, unless it already exists. Configs are not reconciled here. If a config's
     /// source or target is missing, the config reports that in its `Ready` condition once the promotion controller

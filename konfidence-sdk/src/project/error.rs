@@ -28,7 +28,9 @@ pub enum ProjectError {
         /// The message of the Landscape's `Ready` condition, which explains why the Landscape has no namespace.
         message: String,
     },
-    /// The project has no Landscape with this name, or the Landscape was not declared with the project's builder.
+    /// The project has no Landscape with this name, or that Landscape has no namespace yet.
+    /// [`Project::stage`](super::Project::stage) also returns this error for a Landscape that exists, because that
+    /// method knows only the Landscapes that were added to the project's builder.
     #[error(
         "Landscape {landscape} does not exist; check its name, or create it with `konfidence setup` or ProjectBuilder::landscape"
     )]
@@ -46,8 +48,8 @@ pub enum ProjectError {
     Policy(crate::policy::Refusal),
     /// The approval has a risk, such as undoing a hotfix, that the approver has not accepted. Nothing was written.
     ///
-    /// To accept the risk, approve again and pass `names` to [`Request::consenting_to`](super::Request::consenting_to),
-    /// or mention the names in the comment.
+    /// To accept the risk, approve again and pass this error's field `names` to
+    /// [`Request::consenting_to`](super::Request::consenting_to), or include those names in the approval comment.
     #[error("{message}")]
     #[non_exhaustive]
     ConsentRequired {
@@ -79,7 +81,8 @@ pub enum ProjectError {
         /// The name of the missing Cargo feature: `policy`, `push` or `git`.
         feature: &'static str,
     },
-    /// A push or a hotfix failed, or setting up, detaching or tearing down releases through git failed.
+    /// A push or a hotfix failed, or one of these operations for promotion through git failed: setting up a project,
+    /// removing one Stage from it, or tearing the project down.
     #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
     #[error(transparent)]
     Push(Box<super::pushes::PushesError>),

@@ -109,7 +109,8 @@ konfidence_sdk_core::overlay! {
     }
 }
 
-/// A store for the resource kinds that are needed to create or open a [`Project`].
+/// Read and write access to the kinds of Kubernetes object that are needed to create or open a [`Project`]. The objects
+/// can be stored in a cluster or in memory.
 ///
 /// All clones of the store must see the same objects. The trait is implemented automatically for every type that meets
 /// its bounds.
@@ -135,7 +136,8 @@ impl<S> ProjectStore for S where
 {
 }
 
-/// A project whose objects are in a store of type `S`, with a method for each user operation.
+/// A project, with a method for each user operation. `S` is the store that holds the project's Kubernetes objects, in a
+/// cluster or in memory.
 ///
 /// Each method runs all safety checks for its operation, both for releases through git and for applications that
 /// Konfidence deploys. The command line and the HTTP API call these same methods. A method only records the user's

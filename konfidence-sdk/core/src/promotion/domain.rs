@@ -33,7 +33,8 @@ use crate::store::{Key, ObjectRef, StoreError};
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Promotions {
-    /// The vectors that watches have seen on each source, kept so that a quickly replaced vector can still be approved.
+    /// The vectors that each source has had, as Kubernetes watch events reported them. They are kept so that a vector
+    /// still gets a promotion to approve, even if the source has replaced it before the next reconcile.
     pub inbox: Inbox,
 }
 
@@ -41,8 +42,9 @@ impl Promotions {
     /// Creates a promotion reconciler that reads and writes `store`. It uses the system clock and emits no events,
     /// unless you call [`with_clock`](Reconciler::with_clock) or [`with_events`](Reconciler::with_events).
     ///
-    /// Keep the reconciler for the life of the process, because it remembers the vectors that watches have seen and the
-    /// back-off of writes that the API server refused. The [module documentation](super#example) has an example.
+    /// Keep the reconciler for the life of the process, because it remembers the source vectors that Kubernetes watch
+    /// events have reported, and the back-off of writes that the API server refused. The
+    /// [module documentation](super#example) has an example.
     pub fn over(store: impl PromotionStore + 'static) -> Reconciler<Self> {
         Reconciler::new(Self::default(), Arc::new(store), Arc::new(SystemClock), Arc::new(NoEvents))
     }
@@ -50,14 +52,16 @@ impl Promotions {
 
 impl Domain for Promotions {
     const NAME: &'static str = "promotion";
-    /// After a write conflict, the controller waits for the watch to update its cache instead of reading the object
-    /// from the API server. A decision thus never mixes older and newer states of the same kind.
+    /// After a write conflict, the controller waits for the Kubernetes watch to update its cache instead of reading the
+    /// object from the API server. The controller thus never compares one freshly read object with outdated cached
+    /// objects of the same resource kind.
     const READS_CONTESTED_LIVE: bool = false;
     /// The clock is read after the objects. Otherwise slow reads would backdate the start of a promotion, and the
     /// promotion would time out too early.
     const TIME_BEFORE_READS: bool = false;
-    /// The default limits of one reconcile, without the limits on failed and ineffective attempts. Those are not
-    /// needed, because the next decision takes a refused write or a failed Stage write into account.
+    /// The default limits on the work of one reconcile, except that the controller may decide again any number of times
+    /// after a write has failed or has changed nothing. Those two limits are not needed, because the next decision
+    /// takes a refused write or a failed Stage write into account.
     const BUDGET: Budget = Budget { fruitless: usize::MAX, unchanged: usize::MAX, ..Budget::DEFAULT };
     type Store = dyn PromotionStore;
     type Key = Key<VectorPromotionConfig>;

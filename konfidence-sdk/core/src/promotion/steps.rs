@@ -22,10 +22,11 @@ pub(super) type Write = kernel::Write<dyn PromotionStore>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Act {
-    /// The action that the step performs.
+    /// What the planned write does, such as starting or superseding a promotion.
     pub kind: Action,
-    /// The promotion that the step is for, even if the step writes a Stage. For [`Action::ReportReady`],
-    /// [`Action::ReserveSequence`], [`Action::WriteConfigStatus`] and [`Action::Rerun`], this is the config.
+    /// The promotion that the planned write is for, even if the object to be written is a Stage. For
+    /// [`Action::ReportReady`], [`Action::ReserveSequence`], [`Action::WriteConfigStatus`] and [`Action::Rerun`], this
+    /// is the config.
     pub subject: ObjectRef,
 }
 
@@ -38,7 +39,7 @@ pub enum Action {
     ReportReady,
     /// Skips a sequence number, because another config's promotion already has the name that this number would produce.
     ReserveSequence,
-    /// Creates a promotion. This is always the last step of a plan.
+    /// Creates a promotion. When the controller plans several writes together, this is always the last one.
     Create,
     /// Marks a promotion as waiting for approval, with the condition `Approved=False/WaitingForApproval`.
     AwaitApproval,
@@ -86,8 +87,8 @@ pub enum Action {
     /// Adds the annotation `konfidence.cloud/gated` to a promotion when a policy begins to apply to its target Stage,
     /// and removes it when no policy applies any more. The annotation makes the promotion wait for the policies' gates.
     Stamp,
-    /// Tells the target Stage to retry a failed deployment hook, because `konfidence push` was run again for the same
-    /// vector.
+    /// Annotates the target Stage so that its failed Helm hook or migration Job runs again, because `konfidence push`
+    /// was run again for the same vector.
     Rerun,
 }
 

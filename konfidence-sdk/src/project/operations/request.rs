@@ -18,7 +18,8 @@ use crate::registry::{HostPolicy, Logins, Reference, Registry};
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of the command")]
 pub struct PushRequest {
-    /// The application's configuration and its rendered manifests for each stage that this push reaches.
+    /// The application's configuration, and its rendered manifests for the stage that receives the push and for every
+    /// stage that the vector can be promoted to from there.
     ///
     /// Use [`Config::line_from`] to narrow `konfidence.yaml` down to those stages. With `None`, the push only changes
     /// images, and reuses the manifests of the stage's active vector.
@@ -37,10 +38,11 @@ pub struct PushRequest {
     pub forgotten_images: Vec<String>,
     /// The version to give the new vector. With `None`, the version is a hash of the vector's content.
     pub version: Option<String>,
-    /// The git commit and the CI job that this push comes from. The push itself fills in the fields that describe the
-    /// vector.
+    /// The git commit and the CI job that this push comes from. Leave the fields that describe the vector, such as
+    /// `vector`, `base` and `images`, empty: the push sets them.
     pub origin: Origin,
-    /// How long a queued push waits for each earlier push's rollout in the first stage before it times out.
+    /// How long this push waits for an earlier push's rollout in the first stage to end, before this push times out. If
+    /// several pushes are ahead of this one, the time starts again for each of them.
     ///
     /// `None` means ten minutes.
     pub patience: Option<GoDuration>,
@@ -52,11 +54,13 @@ pub struct PushRequest {
     pub leaves_tags: bool,
     /// Whether to abort a rollout that is in progress in the first stage, instead of waiting for that rollout to end.
     pub replaces: bool,
-    /// Whether to allow releasing an image or manifests again that a stage has rolled back, even though that stage
-    /// requires no approval.
+    /// Whether to push even if the vector contains an image or manifests that a stage has rolled back. Without this
+    /// option, such a push is refused. For a pushed application, it is refused only if that stage requires no approval,
+    /// because nobody would then review the vector before it is released there.
     pub allows_rolled_back: bool,
-    /// Whether to go ahead with a stage's first release even if taking over the installation that already runs there
-    /// would lose Helm values or objects. This is the option `--skip-adoption-check`.
+    /// Whether to go ahead with a stage's first release even if the application was already installed there without
+    /// Konfidence, and the release would drop some of that installation's Helm values or Kubernetes objects. This is
+    /// the option `--skip-adoption-check`.
     pub accepts_adoption: bool,
 }
 
@@ -114,7 +118,8 @@ pub trait PushHost {
     /// Lets the calling program show the new vector to the user before the vector is uploaded. An error cancels the
     /// push.
     ///
-    /// If a concurrent push publishes first, the vector is rebuilt and this method is called again.
+    /// If a concurrent push makes its own vector the project's latest vector first, this push's vector is rebuilt and
+    /// this method is called again.
     async fn review(&self, _candidate: &Candidate) -> Result<(), PushesError> {
         Ok(())
     }
@@ -163,7 +168,7 @@ pub struct Candidate {
 pub struct Pushed {
     /// The vector that the push built.
     pub candidate: Candidate,
-    /// What the push did with the vector, such as publishing it or stopping after a dry run.
+    /// What the push did with the vector, such as making it the project's latest vector, or stopping after a dry run.
     pub outcome: PushOutcome,
     /// The names of the stages in which this push retried an earlier, failed release of the same vector.
     pub retried: Vec<String>,
@@ -181,7 +186,7 @@ pub struct PushReport {
     /// The string is empty after a dry run in a project that is released through git, because there the controllers
     /// assemble the vector only after a real push.
     pub vector: String,
-    /// What the push did with the vector, such as publishing it or stopping after a dry run.
+    /// What the push did with the vector, such as making it the project's latest vector, or stopping after a dry run.
     pub outcome: PushOutcome,
     /// The details for a pushed application: the vector's content, and the rollouts that the push retried or aborted.
     ///
@@ -205,7 +210,8 @@ pub enum PushOutcome {
     AlreadyServed,
     /// The pushed vector is now the project's latest vector.
     Published,
-    /// The hotfix was uploaded, and the contained promotion will release it to the requested stage.
+    /// The hotfix was uploaded, and a promotion was created to release it to the requested stage. The value is that
+    /// promotion.
     Promoted(Arc<VectorPromotion>),
     /// The hotfix was uploaded, but the user lacks the RBAC permission to create promotions.
     ///

@@ -38,7 +38,8 @@ domain_store! {
     pub trait PushStore: PushedTemplate, DeliveredStage, VectorPromotion, VectorPromotionConfig, StagePolicy
 }
 
-/// A client for the individual steps of pushing an application to one project, such as queueing and publishing.
+/// A client for the individual steps of pushing an application to one project, such as waiting for earlier pushes, and
+/// making the pushed vector the template's latest vector.
 #[derive(Clone)]
 pub struct Pushes<'a> {
     pub(super) store: &'a dyn PushStore,

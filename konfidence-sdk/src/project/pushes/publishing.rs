@@ -176,8 +176,9 @@ impl Snapshot {
         Origins::new(self.status.origins.clone())
     }
 
-    /// Returns whether the CI jobs of individual services push their images to this project. If so, a push of the
-    /// manifests must also wait in the queue of pushes.
+    /// Returns whether several CI jobs share this project: the active or the latest vector contains images that were
+    /// pushed separately from the manifests, or a push is waiting in the queue. If so, a push that includes the
+    /// manifests must also wait for earlier pushes, as a push of images alone does.
     pub fn is_shared(&self) -> bool {
         let origins = self.origins();
         let remembers = |vector: &String| origins.of(vector).is_some_and(|origin| origin.remembers);

@@ -32,16 +32,18 @@ pub struct Wording {
 }
 
 impl Wording {
-    /// Creates the formatter for a pushed application from the provenance of its vectors. Returns `None` if `origins`
-    /// is empty, which means that nothing was ever pushed.
+    /// Creates the formatter that shortens vector references in the messages about a pushed application. `origins`
+    /// describes each pushed vector and the git commit that it came from. Returns `None` if `origins` is empty, which
+    /// means that nothing was ever pushed.
     pub fn of(project: &str, origins: &[Origin]) -> Option<Self> {
         let repositories = origins.iter().filter_map(|origin| Some(split_vector(&origin.vector)?.0.into())).collect();
         let subjects = origins.iter().filter_map(|origin| Some((origin.vector.clone(), subject(origin)?))).collect();
         (!origins.is_empty()).then(|| Self { project: project.into(), repositories, subjects })
     }
 
-    /// Creates the formatter for a project that is released through git. Each vector's display name comes from the
-    /// first of `stages` that has recorded the vector.
+    /// Creates the formatter that shortens vector references in the messages about a project that is released through
+    /// git. A vector is shown as the component versions that it changes. Those are read from the first of `stages`
+    /// whose annotations list the vector.
     pub fn through_git<'a>(project: &str, stages: impl IntoIterator<Item = &'a Stage>) -> Self {
         let mut subjects = BTreeMap::new();
         for ledger in stages.into_iter().map(Ledger::of) {
@@ -79,7 +81,8 @@ impl Wording {
         completed.split('`').enumerate().map(shorten).collect::<Vec<_>>().join("`")
     }
 
-    /// Applies [`text`](Self::text) to the message of `fact` and to the messages of all its nested facts.
+    /// Shortens vector references and completes commands, as [`text`](Self::text) does, in `fact` and in all entries
+    /// nested under it. A [`Fact`] is one entry in the output of `konfidence explain`.
     pub fn reword(&self, fact: &mut Fact) {
         fact.text = self.text(&fact.text);
         fact.facts.iter_mut().for_each(|below| self.reword(below));

@@ -18,8 +18,8 @@ use crate::store::{Key, Version};
 pub struct StageWriteFailure {
     /// The UID of the promotion for which the Stage was written.
     pub promotion: String,
-    /// The promotion's UID and `resourceVersion` after the last write to it in the same plan. `None` if that plan did
-    /// not write the promotion.
+    /// The promotion's UID and `resourceVersion` after the controller last updated the promotion, in the same batch of
+    /// writes as the failed Stage write. `None` if that batch did not update the promotion.
     pub version: Option<Version>,
     /// Whether the write was made to start the promotion, to retry it, or to give up on it.
     pub phase: WritePhase,
@@ -36,8 +36,8 @@ pub struct StageWriteFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum WritePhase {
-    /// The first write, made when the promotion starts. No other controller can have written the Stage for this
-    /// promotion yet.
+    /// The first write, made when the promotion starts. No earlier attempt can exist, not even from another replica of
+    /// the promotion controller.
     Start,
     /// A retry of the write for a promotion that is already in progress. An earlier attempt may still be on its way to
     /// the API server.

@@ -31,7 +31,7 @@ use crate::internal::marks::{CLEARANCE, GATED, Marked};
 pub enum Phase {
     /// The promotion waits for an approval or for another gate.
     Waiting,
-    /// The promotion has passed every gate, and can start when it is its turn.
+    /// The promotion has passed every gate, but has not started yet. A flow runs only one promotion at a time.
     Ready,
     /// The promotion has passed every gate, but its target Stage cannot be found or read.
     Blocked,

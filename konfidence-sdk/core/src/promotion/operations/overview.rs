@@ -89,8 +89,8 @@ pub struct StageOverview {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct ServingOverview {
-    /// The Stage's active vector. `None` if no vector is active, or if the Stage's `Ready` condition reports that the
-    /// stored active vector is unreadable.
+    /// The Stage's active vector. `None` if no vector is active, or if the Stage's `Ready` condition has the reason
+    /// `RecordUnreadable`, which means that the Stage's status is damaged and `status.active` cannot be trusted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
     /// The vectors of a pushed application that may currently receive requests. During an update or an automatic
@@ -143,7 +143,7 @@ pub struct PromotionOverview {
     pub waits: Vec<WaitOverview>,
 }
 
-/// One thing that a flow or a promotion waits for, as `explain` reports it.
+/// One thing that a flow or a promotion waits for, such as an approval. `konfidence explain` reports the same waits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct WaitOverview {

@@ -43,7 +43,8 @@ pub enum Refusal {
         /// The requested template.
         template: Key<VectorTemplate>,
     },
-    /// The vector to publish is blank, contains a control character, or is longer than 4,096 characters.
+    /// The vector that should become a template's latest vector is blank, contains a control character, or is longer
+    /// than 4,096 characters.
     #[error(
         "the vector for template {template} is blank, has a control character or has more than 4096 characters: name \
          another, <repository>//<component>:<version>"
@@ -201,8 +202,8 @@ pub enum Refusal {
         /// The Stage and the entry of its annotation that does not parse.
         missing: Missing,
     },
-    /// The config's source does not parse, so Konfidence cannot tell which source vector a manual promotion would have
-    /// to hold back.
+    /// The config's source (a template or a Stage) does not parse. A manual promotion needs the source's current
+    /// vector, to put the flow on hold so that this vector does not replace the manually promoted one.
     #[error("the source of config {config} cannot be read: {missing}")]
     SourceUnreadable {
         /// The namespace and name of the config.
@@ -252,8 +253,8 @@ pub enum Refusal {
         /// A message that explains what is wrong with the annotation, and how to fix it.
         why: String,
     },
-    /// A vector cannot be published to this template by hand, because Konfidence assembles the template's vectors
-    /// itself and would overwrite it.
+    /// This template's latest vector cannot be set by hand, because Konfidence builds the template's vectors from its
+    /// components, and would overwrite the value.
     #[error(
         "template {template} is assembled by Konfidence: ask for a vector with `konfidence vector assemble`, or set its \
          annotation konfidence.cloud/mode to external"

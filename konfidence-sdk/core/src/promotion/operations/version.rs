@@ -17,8 +17,8 @@ use crate::store::{Key, Query};
 /// Maximum length of a version alone, that of a tag in a registry.
 const MAX_VERSION: usize = 128;
 
-/// Splits a vector into its component and its version. The component includes the repository, and the version includes
-/// the digest if there is one.
+/// Splits a vector reference into its name and its version. The name includes the registry repository, and the version
+/// includes the digest if there is one.
 ///
 /// Returns `None` if the vector has neither a version nor a digest. Such a vector is still valid, because the promotion
 /// controller treats vectors as opaque text.
@@ -53,7 +53,7 @@ pub fn is_version(text: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolvedVector {
-    /// The full vector, including its repository and component.
+    /// The full vector reference, such as `registry.example/bakery//menu:1.2.0`.
     pub vector: String,
     /// Whether the vector appears in any template, Stage or promotion of the project that the caller may read. If it
     /// does not, the user may have mistyped it. Konfidence does not check whether the vector exists in a registry.

@@ -30,11 +30,11 @@ pub(crate) const MAX_VECTORS: usize = 256;
 /// Maximum total size of the vectors, in bytes; the oldest of the largest source are evicted.
 const MAX_BYTES: usize = 32 * 1024 * 1024;
 
-/// An in-memory queue of the vectors that watches have seen on each source, oldest first.
+/// An in-memory queue of the vectors that each source has had, oldest first, as Kubernetes watch events reported them.
 ///
 /// It lets a config that requires approval create a promotion for every vector, even if the source changes several
-/// times between two reconciles. Clones share their contents. In a process without watches, such as the CLI, the queue
-/// stays empty and only each source's current vector is known.
+/// times between two reconciles. Clones share their contents. In a process that does not watch the API server, such as
+/// the CLI, the queue stays empty and only each source's current vector is known.
 #[derive(Clone, Debug, Default)]
 pub struct Inbox {
     contents: Arc<Mutex<Contents>>,
@@ -171,12 +171,12 @@ impl Inbox {
         }
     }
 
-    /// Tells the inbox the latest vector of a template. Call this for every change that a watch reports.
+    /// Tells the inbox the latest vector of a template. Call this for every Kubernetes watch event about a template.
     pub fn saw_template(&self, template: &Arc<VectorTemplate>) {
         self.contents().saw(SourceKey::Template(Key::of(&**template)), SourceView::of_template(template));
     }
 
-    /// Tells the inbox the current `spec.vector` of a Stage. Call this for every change that a watch reports.
+    /// Tells the inbox the current `spec.vector` of a Stage. Call this for every Kubernetes watch event about a Stage.
     pub fn saw_stage(&self, stage: &Arc<Stage>) {
         self.contents().saw(SourceKey::Stage(Key::of(&**stage)), SourceView::of_stage(stage));
     }

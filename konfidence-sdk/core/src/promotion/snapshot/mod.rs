@@ -56,7 +56,8 @@ pub struct Snapshot {
     /// The Landscapes that the config or an unfinished promotion refers to, by name. All are in the config's namespace.
     pub landscapes: BTreeMap<String, Seen<Landscape>>,
     /// The namespaces that the referenced Landscapes name in `status.namespace`, by name. Before the first promotion to
-    /// a Stage, the project's own namespace is included too, because it shows whether a policy applies to that Stage.
+    /// a Stage, the project's own namespace is included too, because its annotation `konfidence.cloud/guarded` lists
+    /// the Stages that each policy applies to.
     pub namespaces: BTreeMap<String, Seen<Namespace>>,
     /// The config's source, if that source is a template.
     pub template: Seen<VectorTemplate>,
@@ -100,8 +101,9 @@ impl Snapshot {
         }
     }
 
-    /// Returns the input for a decision on this snapshot at the time `now`. The input has no results of reads that
-    /// bypass the cache, no failed writes, and nothing remembered from earlier reconciles.
+    /// Returns the input from which the promotion controller decides what to write next, made from only this snapshot
+    /// and the time `now`. The other parts of the input are empty: the results of reads that bypass the cache, the
+    /// failed writes, and what the controller remembers from earlier reconciles.
     pub fn facts(&self, now: Timestamp) -> Facts<'_, Promotions> {
         static MEMORY: Memory = Memory { refused: RefusedWrites::new(), failing: None };
         static CHECKS: BTreeMap<Check, CheckResult> = BTreeMap::new();
