@@ -53,7 +53,8 @@ fn when(text: &str) -> Result<When, &'static str> {
 #[derive(Args)]
 pub(crate) struct History {
     /// Whose releases to show: an app, together with --to, as in `cart --to prod`; a Stage, as stage/NAME or
-    /// stage/LANDSCAPE/NAME; or a stage of a promotion pipeline, as order/NAME
+    /// stage/LANDSCAPE/NAME; or, if you use `konfidence pipeline`, an Order (the custom resource for one stage of a
+    /// pipeline), as order/NAME
     #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]))]
     stage: Subject,
 

@@ -29,8 +29,9 @@ use crate::{application, hints, name};
 /// The approval is recorded under your Kubernetes user name. If the stage requires approvals from several people, the
 /// command adds yours and prints how many are still missing.
 ///
-/// With run/NAME, this command is the same as `konfidence upgrade approve`. With preparation/NAME, it is the same as
-/// `konfidence pipeline approve`.
+/// Two other features share this command. With run/NAME, it approves a group of resources in a Kratix fleet upgrade, as
+/// `konfidence upgrade approve` does. With preparation/NAME, it approves a Preparation (the manifests rendered for one
+/// stage of a promotion pipeline), as `konfidence pipeline approve` does.
 #[derive(Args)]
 pub(crate) struct Approve {
     /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion
@@ -95,7 +96,8 @@ pub(crate) async fn approve(
 ///
 /// Only a promotion that has not started can be rejected. The rejection is recorded under your Kubernetes user name.
 ///
-/// With preparation/NAME, this command is the same as `konfidence pipeline reject`.
+/// With preparation/NAME, the command rejects a Preparation (the manifests rendered for one stage of a promotion
+/// pipeline), as `konfidence pipeline reject` does.
 #[derive(Args)]
 pub(crate) struct Reject {
     /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion

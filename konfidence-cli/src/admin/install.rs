@@ -50,8 +50,8 @@ const NO_IMAGE: &str = "this command was built from source, so it knows no image
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Install {
     /// The OCI registry of your pushed applications, or of git projects with `components` in konfidence.yaml. Each
-    /// project may read only the repositories under HOST/PATH/PROJECT. To put the project's name elsewhere in the path,
-    /// write {project} there
+    /// project may read only the repositories under this address followed by the project's name. If the project's name
+    /// belongs elsewhere in the address, mark its place with {project}, as in registry.example/{project}/vectors
     #[arg(long, value_name = "HOST[/PATH]", value_parser = name::text)]
     registry: Option<String>,
 

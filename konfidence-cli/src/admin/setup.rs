@@ -38,8 +38,9 @@ use crate::{git, manifest, name};
 ///
 /// For a pushed application, it shows the permissions that setup.yaml grants, and applies that file. It copies your
 /// registry credentials from Docker's config into each stage for Flux, unless the stage already has credentials that
-/// work. Flux also gets the CA certificate of --ca-file. An existing namespace keeps its Pod Security level. Run the
-/// command again after `konfidence init --setup-only`.
+/// work. If you pass a registry's CA certificate with --ca-file, the command stores that for Flux too. An existing
+/// namespace keeps its Pod Security level, unless konfidence.yaml sets one. Run the command again after
+/// `konfidence init --setup-only`.
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Setup {

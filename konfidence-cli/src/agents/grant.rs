@@ -63,8 +63,9 @@ pub(super) struct Grant {
     #[arg(long)]
     allow_refresh: bool,
 
-    /// The project that gets the access. With this option, Konfidence must be installed in the namespace
-    /// konfidence-system [default: the project and the installation in the current folder's konfidence.yaml]
+    /// The project that gets the access. With this option, the command does not read konfidence.yaml, whose key
+    /// `installation` names Konfidence's namespace, and assumes that Konfidence is installed in konfidence-system
+    /// [default: the project and the installation in the current folder's konfidence.yaml]
     #[arg(long, value_name = "NAME", value_parser = name::namespace)]
     project: Option<String>,
 

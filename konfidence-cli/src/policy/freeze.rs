@@ -26,13 +26,13 @@ const PLACES: &[Kind] = &[Kind::Stages, Kind::Landscapes, Kind::Environments];
 /// Block all promotions to a stage or a landscape, for example during an incident
 ///
 /// The freeze lasts until you run `konfidence unfreeze`, or until the time of --for has passed. It does not stop a
-/// rollout that is already under way; use `konfidence abort` for that. You can also freeze an Environment of a
-/// promotion pipeline.
+/// rollout that is already under way; use `konfidence abort` for that. If you use `konfidence pipeline`, you can also
+/// freeze an Environment, the custom resource for a group of clusters that a pipeline deploys to.
 #[derive(Args)]
 pub(crate) struct Freeze {
     /// What to freeze: one app, together with --to, as in `cart --to prod`; all Stages of a landscape, as
-    /// landscape/NAME; one Stage, as stage/NAME or stage/LANDSCAPE/NAME; or a pipeline's Environment, as
-    /// environment/NAME
+    /// landscape/NAME; one Stage, as stage/NAME or stage/LANDSCAPE/NAME; or, if you use `konfidence pipeline`, an
+    /// Environment (a group of clusters that a pipeline deploys to), as environment/NAME
     #[arg(value_parser = Subject::of(PLACES))]
     place: Subject,
 

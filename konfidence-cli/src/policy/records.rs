@@ -25,7 +25,7 @@ use crate::outcome::ResultArgs;
 /// How long a person at a terminal has to cancel an override that may be for the wrong vector.
 const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 
-/// Let one promotion pass gates that are closed; the override is recorded and raises an alert
+/// Let one promotion pass gates that are closed; the override is recorded and raises a Prometheus alert
 #[derive(Args)]
 pub(crate) struct Override {
     /// What to let through: an app's waiting version, as in `cart --to prod`; a promotion, by its name; or stage/NAME,

@@ -37,12 +37,12 @@ const ATTEMPTS: u32 = 25;
 ///
 /// For a pushed application, it checks Flux, the CRDs and the enabled domains. With a konfidence.yaml, it also checks
 /// the registry credentials, and each stage's namespace, ServiceAccount and running application. To test that Flux can
-/// pull from the registry, it creates a temporary Flux source in each stage and deletes it again; it changes nothing
-/// else. In an agent's cluster, it checks the connection to the hub and the stages that run in that cluster.
+/// pull from the registry, it creates a temporary Flux `OCIRepository` in each stage and deletes it again; it changes
+/// nothing else. In an agent's cluster, it checks the connection to the hub and the stages that run in that cluster.
 ///
-/// With --gateway, the command instead sends test requests through that Gateway, and reports which routing features of
-/// a release work with it. For this test it creates a pod, two Services and an HTTPRoute in the namespace, and deletes
-/// them afterwards.
+/// With --gateway, the command instead sends test requests through that Gateway, and reports whether the Gateway
+/// supports the HTTPRoute features that Konfidence uses to move traffic to a new version. For this test it creates a
+/// pod, two Services and an HTTPRoute in the current namespace (or that of --namespace), and deletes them afterwards.
 ///
 /// You need an admin's RBAC permissions to run all checks.
 #[derive(Args)]

@@ -195,8 +195,8 @@ pub(crate) struct Init {
     sops_secret: Option<String>,
 
     /// For a pushed application: how CRDs and other objects outside the stage's namespace, such as a ClusterRole, are
-    /// applied. With `setup`, an admin applies them as part of setup.yaml. With `release`, every release applies them
-    /// [default: setup]
+    /// applied. With `setup`, they are written to setup.yaml, which an admin applies with `konfidence setup`. With
+    /// `release`, every release applies them [default: setup]
     #[arg(long, value_name = "WHO", value_parser = ["setup", "release"])]
     cluster_objects: Option<String>,
 
@@ -205,10 +205,10 @@ pub(crate) struct Init {
     #[arg(long, value_name = "CLOUD", value_parser = ["aws", "gcp", "azure"])]
     registry_provider: Option<String>,
 
-    /// For a pushed application: generate a GitHub Actions or GitLab CI job that runs `konfidence push`, and allow the
-    /// jobs of that repository and branch (main, unless you add @BRANCH) to push with their OpenID Connect token. PATH
-    /// is the repository, as OWNER/NAME. For a GitHub repository created since July 2026, add the numeric IDs of the
-    /// owner and the repository: OWNER@ID/NAME@ID
+    /// For a pushed application: generate a GitHub Actions or GitLab CI job that runs `konfidence push`. PATH is the
+    /// git repository as OWNER/NAME, as in github=acme/shop. The CI jobs of one branch of that repository (main, unless
+    /// you add @BRANCH) may then push with their OpenID Connect token. For a GitHub repository created since July 2026,
+    /// add the numeric IDs of the owner and the repository: OWNER@ID/NAME@ID
     #[arg(long, value_name = "github|gitlab=PATH[@BRANCH]", value_parser = ci::Job::parse)]
     ci: Option<ci::Job>,
 
