@@ -42,7 +42,7 @@ const ATTEMPTS: u32 = 25;
 ///
 /// With --gateway, the command instead sends test requests through that Gateway, and reports whether the Gateway
 /// supports the HTTPRoute features that Konfidence uses to move traffic to a new version. For this test it creates a
-/// pod, two Services and an HTTPRoute in the current namespace (or that of --namespace), and deletes them afterwards.
+/// pod, two Services and an HTTPRoute in the namespace that --namespace selects, and deletes them afterwards.
 ///
 /// You need an admin's RBAC permissions to run all checks.
 #[derive(Args)]
