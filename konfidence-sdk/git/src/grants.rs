@@ -45,9 +45,9 @@ impl Grants {
             others.extend(landscapes.iter().filter_map(|it| Some((it.name_any(), recorded_namespace(it)?.into()))));
             // Any user who may create a namespace can give it the label, so only the project's own Landscape counts (V10).
             if parent != namespace && others.values().all(|other| other != namespace) {
-                let remedy = "create a Landscape for it, or run `konfidence setup`";
                 allowed = Err(Fault::Access(format!(
-                    "this Stage's namespace belongs to no Landscape of the project {parent}; {remedy}"
+                    "this Stage's namespace belongs to no Landscape of the project {parent}; create a Landscape for \
+                     the namespace, or run `konfidence setup`"
                 )));
             }
             others.retain(|_, other| other != namespace);

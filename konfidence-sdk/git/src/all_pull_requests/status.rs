@@ -46,7 +46,7 @@ fn of_one(view: &View, open: &Open, now: Timestamp) -> Option<GatesStatus> {
         Content::Read(effects) => of_cases(view.cases.get(&open.listed.request.number)?, effects.has_shared_files, now),
         Content::Refused(why) => GatesStatus::closed(format!("Not examined, because {why}")),
         Content::Failed(_) => GatesStatus::closed(
-            "Not examined yet, because Konfidence could not read this pull request's changes from git",
+            "Konfidence has not checked the gates yet, because it could not read this pull request's changes from git",
         ),
         Content::BeyondLimit => GatesStatus::closed(format!(
             "Konfidence has not examined this pull request, because more than \

@@ -228,7 +228,7 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
         Effect::Outdated => (
             Held,
             format!(
-                "{source_changed}, so the version becomes a candidate again once it has run in the new source",
+                "{source_changed}, so the version becomes a candidate again once it has run in the new source stage",
                 source_changed = first.text
             ),
         ),

@@ -112,7 +112,8 @@ fn after_failure<'a>(
         return (
             revert,
             Some(Obstacle::Abort(format!(
-                "this vector contains the same new versions as the failed vector {failed}: {reason}",
+                "this vector contains the same new versions as the failed vector {failed}, so it is aborted too; the \
+                 earlier failure was: {reason}",
                 failed = failed.vector
             ))),
         );

@@ -25,15 +25,10 @@ pub(super) fn reverts_by_itself(record: &Record, field: &GitField) -> bool {
 /// Returns why the commit of `goal` may not be made, and notes in the record since when it waits for a consent.
 pub(super) fn check(view: &View, record: &mut Record, goal: &Goal<'_>) -> Option<Verdict> {
     if access::is_read_only(&view.target) {
-        let remedy = "to let Konfidence commit, remove that tool's marker comments (such as \
+        let message = "another tool, such as Flux's image automation, updates this stage's versions in git, so \
+            Konfidence commits nothing; to let Konfidence commit, remove that tool's marker comments (such as \
             `$imagepolicy`) from the stage's files and run `konfidence setup`";
-        return Some((
-            InvalidLandscape,
-            format!(
-                "another tool, such as Flux's image automation, updates this stage's \
-                 versions in git, so Konfidence commits nothing; {remedy}"
-            ),
-        ));
+        return Some((InvalidLandscape, message.into()));
     }
     for sibling in &view.siblings {
         if let Some(field) = sibling.target.as_ref().and_then(|other| access::shared_field(&view.target, other)) {

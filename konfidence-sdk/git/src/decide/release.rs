@@ -106,7 +106,10 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
 pub(crate) fn note_on_return(record: &Record) -> Option<String> {
     let amended = record.committed.as_ref().filter(|last| last.is_amended).and_then(|last| last.link.as_ref());
     let amended = amended.map(|link| {
-        format!("this restores only the versions; the other changes from the pull request {link} stay in place")
+        format!(
+            "the rollback restores only the versions; any other changes that someone added to the pull request \
+             {link} stay in git"
+        )
     });
     amended.or(record.has_updater.then(|| {
         "a marker comment in the file lets another tool update this version; \

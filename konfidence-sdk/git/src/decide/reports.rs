@@ -98,7 +98,8 @@ impl Findings<'_> {
         if record.pending.as_ref().is_some_and(|pending| view.is_active(&pending.release.id)) {
             return self.holdup().unwrap_or((
                 Deploying,
-                "this vector is waiting until the failed release before it has been reverted".into(),
+                "the previous release has failed, and this vector is waiting until that release has been reverted"
+                    .into(),
             ));
         }
         let is_committed =
@@ -139,17 +140,14 @@ impl Findings<'_> {
                     ),
                 )
             }
-            _ if committed.phase.is_watched() && view.abort().is_some() => {
-                let remedy = "promote the vector in git again, or roll back with `konfidence rollback`";
-                (
-                    Replaced,
-                    format!(
-                        "git still contains the vector {vector}, which never became active: a \
-                         newer vector superseded it and was then aborted; {remedy}",
-                        vector = committed.vector
-                    ),
-                )
-            }
+            _ if committed.phase.is_watched() && view.abort().is_some() => (
+                Replaced,
+                format!(
+                    "git still contains the vector {vector}, which never became active: a newer vector superseded \
+                     it and was then aborted; promote {vector} again, or roll back with `konfidence rollback`",
+                    vector = committed.vector
+                ),
+            ),
             _ if committed.phase.is_watched() && view.wanted.id != id => {
                 (Replaced, "git now contains a newer vector".into())
             }

@@ -77,7 +77,8 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
         "Failed" | "Error" if is_unread && check.has_new_attempt(object) => (
             Old,
             format!(
-                "{argo_application} has failed to sync a commit that Konfidence has not read from git yet{why}",
+                "{argo_application} has failed to sync a commit that Konfidence has not read from git yet, so the \
+                 failure may or may not belong to this release{why}",
                 why = failure(application)
             ),
         ),

@@ -235,8 +235,9 @@ pub(crate) fn judge(
         }
         if release.is_adopted && release.required.is_empty() && table.seen_in.is_empty() {
             let text = format!(
-                "{object} shows none of the versions that are in git; in konfidence.yaml, set `image` on a field, or \
-                 name the object that deploys those versions under `argocd` or `flux`",
+                "Konfidence finds none of the stage's versions from git in {object} or its workloads; in \
+                 konfidence.yaml, set a field's `image` to the name of the image that the workloads run, or name the \
+                 object that deploys those versions under `argocd` or `flux`",
                 object = objects[0].name
             );
             table.rows.push(Row::applier(State::Unknown, text));

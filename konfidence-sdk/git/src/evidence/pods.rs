@@ -77,8 +77,8 @@ fn other_cause(is_own_pod: bool, is_adopted: bool) -> &'static str {
     if is_own_pod {
         "the previous version fails too, so look for a cause that affects both versions"
     } else if is_adopted {
-        "the failing pod runs none of the versions that Konfidence adopted from git; if an \
-         image tag looks like a number, check that it is quoted in the YAML file"
+        "the failing pod runs none of the versions that Konfidence adopted from git; check that numeric image tags \
+         are quoted, because YAML reads an unquoted 1.10 as the number 1.1"
     } else {
         "this release has not changed that pod"
     }

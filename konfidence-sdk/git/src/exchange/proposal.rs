@@ -164,7 +164,7 @@ impl Exchange {
         } else if !status.is_open {
             let has_other_versions = proposal.content == Some(Content::OtherVersions);
             let advice = if has_other_versions {
-                "undo that change or close the pull request"
+                "restore the versions that Konfidence proposed, or close the pull request"
             } else {
                 "do not merge the pull request yet"
             };

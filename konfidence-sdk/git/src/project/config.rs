@@ -96,7 +96,7 @@ stage_entry!(GitStage {
     #[serde(default)]
     #[schemars(with = "Vec<GitField>")]
     fields: Vec<BTreeMap<String, Value>>,
-} approval: "Whether a person approves each vector. Absent: yes, except for the first stage.");
+} approval: "Whether each vector needs an approval. Defaults to true, except in the first stage.");
 
 /// A checked `konfidence.yaml`.
 pub struct Project {

@@ -115,8 +115,8 @@ impl HostSetup<'_> {
 
     fn of_pushes(&self, rules: &BranchRules, branch: &str) -> Option<HostFinding> {
         let stages = self.names(|it| !it.pull_request)?;
-        let remedy = "set `autoMerge: true` or `pullRequest: true` for each such stage, or let the git token bypass \
-            the branch protection";
+        let remedy = "set `autoMerge: true` or `pullRequest: true` for each stage that gets direct commits, or \
+            let the git token bypass the branch protection";
         // The first stage of an app gets its versions from another writer.
         let releasing = self.names(|it| !it.pull_request && (it.app.is_none() || named_by(it).is_some()));
         Some(match (rules.forbids_push, releasing) {
@@ -164,7 +164,7 @@ fn of_gates(rules: &BranchRules, target: &GitTarget, has_pull_requests: bool) ->
     let remedy = if rules.has_pipelines {
         "turn on \"Pipelines must succeed\" in GitLab"
     } else {
-        "make that status a required check on the git host"
+        "make konfidence/gates a required check on the git host"
     };
     let also = if rules.has_pipelines || target.gate_all_pull_requests {
         ""

@@ -16,8 +16,9 @@ pub fn named(template: &VectorTemplate, component: &str, given: &str) -> Result<
     let declared = template.spec.components.iter().find(|declared| declared.as_.as_deref() == Some(component));
     let Some(declared) = declared.map(|declared| &declared.name).filter(|image| is_unversioned(image)) else {
         return Err(format!(
-            "--image cannot set {component}, because that component is unknown or already has a tag or a tag \
-             range; list its image without either under `components` in konfidence.yaml, and run `konfidence setup`"
+            "--image cannot set {component}, because that component is unknown or already has a tag or a tag range; \
+             under `components` in konfidence.yaml, list its image with no tag and no range, and run \
+             `konfidence setup`"
         ));
     };
     let version = given.strip_prefix(declared.trim_start_matches("http://")).and_then(|rest| rest.strip_prefix(':'));

@@ -90,8 +90,9 @@ async fn resolve(
 ) -> Result<Wanted, PushesError> {
     let has_more = request.stage.is_some() || request.version.is_some() || !request.forgotten_images.is_empty();
     if request.images.is_empty() || has_more || request.leaves_tags {
-        let remedy = "give only --image COMPONENT=TAG, optionally with --wait, --dry-run or --allow-rolled-back";
-        return Err(PushesError::Invalid(format!("this project is released through git: {remedy}")));
+        let why = "this project is released through git: run `konfidence push` only with --image COMPONENT=TAG, and \
+            optionally with --wait, --dry-run or --allow-rolled-back";
+        return Err(PushesError::Invalid(why.into()));
     }
     let ((registry, logins), mut wanted) = (host.registry(), Wanted::new());
     for (component, given) in &request.images {

@@ -134,7 +134,10 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         host: &impl TeardownHost,
     ) -> Result<Vec<String>, ProjectError> {
         if plan.project != self.name {
-            let why = format!("this plan was made for the project {}; open that project to apply it", plan.project);
+            let why = format!(
+                "this plan was made for the project {}; call `tear_down` on that project instead",
+                plan.project
+            );
             return Err(PushesError::Invalid(why).into());
         }
         let entry = self.entry(false);

@@ -100,8 +100,9 @@ pub(super) fn of_conditions(landscape_stage: &LandscapeStage, worst: State) -> V
     let stage = &*landscape_stage.stage;
     if let Some(edit) = cells::edit(stage) {
         return vec![format!(
-            "{}; Konfidence does not check this stage's pods until that change in git is resolved",
-            edit.message
+            "{problem_in_git}; Konfidence does not check this stage's pods until the problem with the stage's files \
+             in git is resolved",
+            problem_in_git = edit.message
         )];
     }
     let unmet = |type_| reported(stage, type_).filter(|condition| condition.status != "True");

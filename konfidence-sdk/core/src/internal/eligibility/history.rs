@@ -137,8 +137,9 @@ fn against_order(candidate: &Candidate, app: &AppFacts, histories: &Histories, c
         false if history.is_cut => Some(format!(
             "the known git history of {source} does not reach back to this stage's current version, {component} {old}"
         )),
-        false => {
-            Some(format!("{source} did not have this stage's current version, {component} {old}, before it got {new}"))
-        }
+        false => Some(format!(
+            "{source} did not have {component} {old} before {new}, so {new} may be older than this stage's \
+                 current version, {old}"
+        )),
     }
 }

@@ -80,8 +80,8 @@ impl Form for App {
             (
                 ReturnFailed,
                 format!(
-                    "Konfidence does not revert to {vector} automatically, because that \
-                     would undo someone else's commit or a rollback; {remedy}"
+                    "Konfidence does not revert to {vector} automatically, because the revert would undo someone \
+                     else's commit or restore a version that was rolled back; {remedy}"
                 ),
             )
         })

@@ -67,7 +67,8 @@ stage_entry!(AppsStage {
     /// Whether a version needs an approval if the source has changed configuration with it that this stage lacks.
     #[serde(default)]
     approve_configuration: bool,
-} approval: "Whether a person approves each version. Absent: yes, unless a person merges its pull request.");
+} approval: "Whether each version needs an approval. Defaults to true, except in the first stage and in a stage \
+    whose pull requests a person merges.");
 
 /// Refuses a gate whose value was left empty, which would otherwise mean no gate.
 fn read_present<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {

@@ -96,7 +96,9 @@ fn parse(file: &str, project: &str) -> Result<Apps, String> {
     apps.validate_checks(mistake_in_check)?;
     if apps.project.name != project {
         let other = &apps.project.name;
-        return Err(format!("konfidence.yaml is for the project {other}, not {project}; open {other} instead"));
+        return Err(format!(
+            "konfidence.yaml is for the project {other}, not {project}; set up the project {other} instead"
+        ));
     }
     Ok(apps)
 }

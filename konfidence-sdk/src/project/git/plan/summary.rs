@@ -16,7 +16,7 @@ pub(super) fn of_changes(
     let removal = if prunes {
         "Stages to remove:"
     } else {
-        "Stages that are no longer in the files (pass --prune to remove them):"
+        "Stages that are no longer in the repository or in konfidence.yaml (pass --prune to remove them):"
     };
     let actions =
         [("Stages to add:", some_of(&changes.new)), ("Stages to change:", some_of(&changes.changed)), (removal, gone)];

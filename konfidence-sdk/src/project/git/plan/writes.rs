@@ -22,7 +22,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// times out. To finish an interrupted setup, make a new plan and call this method again.
     pub async fn set_up(&self, plan: &SetupPlan, host: &impl SetupHost) -> Result<Vec<String>, ProjectError> {
         if plan.project != self.name {
-            let why = format!("this plan was made for the project {}; open that project to apply it", plan.project);
+            let why =
+                format!("this plan was made for the project {}; call `set_up` on that project instead", plan.project);
             return Err(PushesError::Invalid(why).into());
         }
         if let (Some(first), false) = (plan.loosened_gates().first(), plan.may_loosen) {
@@ -71,7 +72,10 @@ impl Entry<'_> {
         let others = if held == 0 {
             String::new()
         } else {
-            format!(" (Stages on hold because no Argo CD or Flux object could be matched: {held})")
+            format!(
+                " (Stages that are held because Konfidence cannot tell which Argo CD or Flux object deploys them: \
+                 {held})"
+            )
         };
         lines.push(format!(
             "{following} Stages now track their versions in git{others}, and nothing was committed; next: \

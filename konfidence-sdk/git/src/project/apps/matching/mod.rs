@@ -73,7 +73,10 @@ impl Search {
                 let kubeconfig = if name == OWN_CLUSTER { None } else { kubeconfigs.get(name) };
                 let remedy = kubeconfig.map_or("setup".into(), |_| format!("cluster grant {name}"));
                 cluster.repositories = clusters.git_repositories(kubeconfig.map(String::as_str)).await.map_err(|why| {
-                    format!("the cluster {name} does not list Flux's GitRepositories ({why}); have an admin run `konfidence {remedy}` again")
+                    format!(
+                        "Konfidence cannot list Flux's GitRepositories in the cluster {name} ({why}); have an admin \
+                         run `konfidence {remedy}` again"
+                    )
                 });
             }
         }
@@ -169,10 +172,11 @@ impl Matcher<'_> {
             let objects = Vec::from_iter(objects.clone());
             if objects.len() > 1 {
                 return Err(format!(
-                    "several objects apply {}: {}; {}, or a list of those that have to show each version",
-                    target.fields[*position].file,
-                    list(&objects, ", "),
-                    stage.remedy(&objects[0])
+                    "several objects apply {file}: {objects}; choose the Argo CD or Flux object that Konfidence \
+                     should watch, or a list of objects if all of them have to run each version: {remedy}",
+                    file = target.fields[*position].file,
+                    objects = list(&objects, ", "),
+                    remedy = stage.remedy(&objects[0])
                 ));
             }
             let known = matches.entry(cluster.clone()).or_default();
@@ -181,7 +185,10 @@ impl Matcher<'_> {
             known.dedup();
         }
         if matches.values().flatten().collect::<BTreeSet<_>>().len() > MAX_OBSERVED {
-            return Err(format!("more than {MAX_OBSERVED} objects apply its files; split the app"));
+            return Err(format!(
+                "more than {MAX_OBSERVED} Argo CD or Flux objects deploy the app's files in this stage; split the app \
+                 into several apps"
+            ));
         }
         let unread = (0..target.fields.len()).find(|field| candidates.keys().all(|(_, position)| position != field));
         let idle_cluster = clusters_of(target).into_iter().find(|cluster| !matches.contains_key(*cluster));
@@ -197,13 +204,14 @@ impl Matcher<'_> {
             return Ok(clusters_of(target).into_iter().map(of_cluster).collect());
         }
         Err(format!(
-            "no Application, Kustomization or HelmRelease applies {} from the branch {} in the cluster {} (namespaces: {}); \
-             create one, add its namespace with --search-namespace, or {}; then run `konfidence setup`",
-            target.fields[unread.unwrap_or(0)].file,
-            target.branch,
-            idle_cluster.map_or_else(|| clusters_of(target).join(" or "), str::to_owned),
-            list(&Vec::from_iter(&self.search.namespaces), ", "),
-            stage.remedy("KIND/NAMESPACE/NAME")
+            "no Application, Kustomization or HelmRelease applies {file} from the branch {branch} in the cluster \
+             {cluster} (searched namespaces: {namespaces}); create such an object, or pass an existing object's \
+             namespace with --search-namespace, or {remedy}; then run `konfidence setup`",
+            file = target.fields[unread.unwrap_or(0)].file,
+            branch = target.branch,
+            cluster = idle_cluster.map_or_else(|| clusters_of(target).join(" or "), str::to_owned),
+            namespaces = list(&Vec::from_iter(&self.search.namespaces), ", "),
+            remedy = stage.remedy("KIND/NAMESPACE/NAME")
         ))
     }
 }
@@ -223,7 +231,8 @@ fn shared_object(stage: &AppStage<'_>, stages: &[AppStage<'_>]) -> Option<String
             if let Some(object) = observed_in(&stage.target, cluster).find(is_shared) {
                 let remedy = stage.remedy("Deployment/NAMESPACE/NAME");
                 return Some(format!(
-                    "{object} applies {other} too, so it cannot show which stage runs a version; {remedy}"
+                    "{object} applies {other} too, so its status cannot show which of the two stages runs a version; \
+                     choose a workload that belongs only to {stage}: {remedy}"
                 ));
             }
         }
@@ -242,7 +251,7 @@ impl AppStage<'_> {
     }
 
     fn remedy(&self, object: &str) -> String {
-        format!("write `names: {{{self}: {object}}}` into its entry in konfidence.yaml")
+        format!("write `names: {{{self}: {object}}}` into the app's entry under `apps` in konfidence.yaml")
     }
 
     fn record(&mut self, result: Result<Matches, String>) {

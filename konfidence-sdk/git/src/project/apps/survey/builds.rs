@@ -86,15 +86,15 @@ impl<'a> Build<'a> {
         }
         if (is_floating(&source.version) || (source.tag_names_stage() && !have_met)) && self.version != source.version {
             return Some(Objection::Doubt(format!(
-                "Konfidence would promote the tag {} from {earlier} to {stage}, although that tag looks \
-                 floating or specific to {earlier}",
+                "Konfidence would promote the tag {} from {earlier} to {stage}, although it looks like a floating tag \
+                 (such as `latest`) or like a tag that is meant only for {earlier}",
                 source.version
             )));
         }
         images.map(|(own, other)| {
             Objection::Doubt(format!(
-                "a tag promoted from the image {other} may not exist for the image {own}, which the \
-                 stage {stage} uses"
+                "the stage {stage} uses the image {own}, but its source {earlier} uses {other}, so a promoted tag may \
+                 not exist for {own}"
             ))
         })
     }

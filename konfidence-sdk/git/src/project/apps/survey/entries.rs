@@ -168,8 +168,9 @@ impl Draft {
     fn add_shared_files(&mut self, files: &FieldPattern, pins: &[&Pin<'_>], project: &str) {
         if let Some(fields) = pins::fields_by_key(files, pins) {
             self.notes.push(format!(
-                "each image or version key in these files becomes a separate app; \
-                 to promote them together, give the entry in `apps` a `name`, and replace {APP} with *"
+                "each image or version key in the files that match the pattern becomes a separate app; to promote \
+                 them together as one app, give their entry in `apps` a `name`, and replace {APP} with * in its \
+                 fields"
             ));
             self.add(None, fields, Vec::new());
         } else {
