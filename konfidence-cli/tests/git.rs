@@ -94,8 +94,8 @@ konfidence suspend cart --to prod; konfidence resume cart --to prod | grep 'cart
 konfidence rollback cart --to prod --version v1 -m slow --wait | grep 'serves cart v1'
 konfidence promote cart --to prod v9 | grep 'cart v9'; konfidence reject cart --to prod --version v9 -m no
 konfidence setup other.yaml |& grep 'not from other.yaml'
-konfidence status |& grep 'gone from the files: dev/old, prod/old;'
-konfidence doctor |& grep 'new in the files: dev/new;'
+konfidence status |& grep 'in konfidence.yaml: dev/old, prod/old;'
+konfidence doctor |& grep 'not set up yet: dev/new;'
 konfidence setup --yes; konfidence get configs | grep old-to-prod
 konfidence setup --yes --prune
 echo "left:" $(konfidence get configs -o name | sed 's,.*/,,') $(git -C ~/remote rev-list --all --count)"#;

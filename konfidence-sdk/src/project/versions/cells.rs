@@ -33,8 +33,8 @@ pub enum State {
     Deploying,
     /// The version is waiting because one of the stage's gates, such as a soak or a freeze, is closed.
     WaitsForGates,
-    /// The version is blocked for a reason that has no state of its own. A [`Note`](super::Note) in the table gives the
-    /// reason.
+    /// The version is blocked for a reason that none of the other variants of this enum covers. A [`Note`](super::Note)
+    /// in the table gives the reason.
     Held,
     /// The pull request that releases the version is open and waiting to be merged.
     WaitsForMerge,
@@ -76,7 +76,8 @@ impl fmt::Display for State {
 pub struct Cell {
     /// The name of the Stage object that this cell describes.
     pub stage_name: String,
-    /// The component's current version in this stage, in the format that [`Versions`] uses.
+    /// The component's current version in this stage. As in [`Versions`], it is a tag, followed by `@` and twelve
+    /// digits of the digest if the digest is known.
     ///
     /// This is normally the version in git. While a newly committed version is still deploying, this field keeps the
     /// previous version until the new one runs or fails.

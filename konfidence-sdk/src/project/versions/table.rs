@@ -58,7 +58,8 @@ impl Row {
         self.name.split('/').next().unwrap_or_default()
     }
 
-    /// Returns the most urgent state of any current or upcoming version in this row.
+    /// Returns the state that most needs a user's attention, among this row's current and upcoming versions. The
+    /// variants of [`State`] are ordered by that urgency, from `Running` up to `Failed`.
     pub fn state(&self) -> State {
         self.cells.iter().flatten().map(Cell::urgency).max().unwrap_or(State::Running)
     }
