@@ -65,7 +65,7 @@ pub(crate) struct Init {
     #[arg(long, value_name = "STAGE=OBJECT", value_parser = for_stage, requires = "git")]
     observe: Vec<(String, String)>,
 
-    /// For a pushed application, or with --git: the OCI registry and path where Konfidence stores the vectors, such as
+    /// For a pushed application, or for a git project with `components` (--git): the OCI registry and path where Konfidence stores the vectors, such as
     /// registry.example/shop
     #[arg(long, value_name = "HOST/PATH", value_parser = name::text)]
     registry: Option<String>,

@@ -183,7 +183,7 @@ pub struct Pushed {
 pub struct PushReport {
     /// The reference of the pushed vector.
     ///
-    /// The string is empty after a dry run in a project that is released through git, because there the controllers
+    /// The string is empty after a dry run in a project with `components` in git, because there the controllers
     /// assemble the vector only after a real push.
     pub vector: String,
     /// What the push did with the vector, such as making it the project's latest vector, or stopping after a dry run.
