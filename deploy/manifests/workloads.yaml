@@ -77,7 +77,7 @@ spec:
             app.kubernetes.io/component: controllers
       containers:
       - name: controllers
-        image: "registry.example/konfidence:0.1.8"
+        image: "registry.example/konfidence:0.1.9"
         imagePullPolicy: IfNotPresent
         args:
         - --leader-elect=true

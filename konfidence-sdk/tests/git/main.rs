@@ -85,11 +85,11 @@ fn v8_a_persons_value_stays_until_it_is_overwritten_or_adopted() {
 #[test]
 fn v10_a_target_needs_the_admins_entry() {
     for (settings, text) in [
-        (json!({"branch": "prod"}), "may not write the branch prod"),
-        (json!({"fields": [{"component": "web", "file": "devil.yaml"}]}), "may not write devil.yaml"),
+        (json!({"branch": "prod"}), "no permission to write the branch prod"),
+        (json!({"fields": [{"component": "web", "file": "devil.yaml"}]}), "no permission to write devil.yaml"),
         (json!({"fields": [{"component": "web", "file": "dev/../a"}]}), "must be relative"),
         (json!({"message": "{tag}"}), "unknown placeholder"),
-        (json!({"observe": ["Deployment/bank/web"]}), "may not observe"),
+        (json!({"observe": ["Deployment/bank/web"]}), "no permission to observe"),
         (json!({"url": "git@git.example:deploy.git"}), "write https://git.example/deploy"),
     ] {
         World::new(&settings).expect("v1", "", text);

@@ -128,7 +128,7 @@ fn v24_a_number_means_nothing_in_another_repository() {
     record["pending"]["repository"][0] = "https://git.example/earlier".into();
     world.patch::<DeploymentTarget>(&json!({"status": {"git": record.to_string()}}));
     world.run(20);
-    world.expect("v1", "v1", "pulls/2 waits");
+    world.expect("v1", "v1", "pulls/2 is waiting");
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
             "has not read from git yet",
         ),
         (json!({"reconciledAt": "0"}), "v2", "v1", "has not reassessed"),
-        (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
+        (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "cannot confirm"),
         (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),
         (json!({"health": {"status": "Degraded"}}), "v1", "v1", "Degraded"),
         (json!({"operationState": {"phase": "Failed"}}), "v1", "v1", "failed to sync"),
@@ -141,7 +141,7 @@ fn v15_the_same_tag_of_another_component_confirms_nothing() {
     world.create::<Stage>(&json!({"vector": "git//versions:cart=v2,web=v1"}));
     [object("cart", "v2"), object("web", "v1")].into_iter().for_each(apply);
     world.promote("v2,cart=v2");
-    assert!(world.conditions().contains("shop/web gets web v2"), "{}", world.conditions());
+    assert!(world.conditions().contains("shop/web will get web v2"), "{}", world.conditions());
     apply(object("web", "v2"));
     assert_eq!(world.active(), "v2,cart=v2");
 }
@@ -163,7 +163,7 @@ fn v15_one_of_two_helm_releases_does_not_confirm_the_other() {
     [object("eu", "v1"), object("us", "v1")].into_iter().for_each(apply);
     world.promote("v2");
     apply(object("eu", "v2"));
-    assert!(world.active() == "v1" && world.conditions().contains("shop/us gets web v2"), "{}", world.conditions());
+    assert!(world.active() == "v1" && world.conditions().contains("shop/us will get web v2"), "{}", world.conditions());
     apply(object("us", "v2"));
     assert_eq!(world.active(), "v2");
 }

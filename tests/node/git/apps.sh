@@ -108,6 +108,6 @@ serves dev v2
 
 step "a deleted pull request aborts its vector"
 konfidence promote to-dev git//versions:web=v1
-await 'pulls/3 waits' conditions dev
+await 'pulls/3 is waiting' conditions dev
 api DELETE "repos/team/$project/issues/3"
 await 'pulls/3 was deleted' kubectl -n "$project-dev-stage" get stage dev -o json

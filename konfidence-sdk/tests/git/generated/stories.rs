@@ -84,7 +84,7 @@ fn v20_only_its_own_lasting_failure_is_blamed_on_a_vector() {
 #[test]
 fn v19_without_pods_the_first_rollback_of_flux_aborts() {
     let mut shop = Shop::new(Values, false, &json!({}));
-    shop.says_within(0, "the pods in unseen may not be read");
+    shop.says_within(0, "no permission to read the pods in unseen");
     shop.release(&[("web", "crash")]);
     shop.says_within(400, "aborted: HelmRelease shop/dev has failed, and Flux has rolled it back");
 }
@@ -131,7 +131,7 @@ fn v21_a_merged_vector_is_judged_beside_a_newer_pull_request() {
         let text = [
             ("v2", "serving vector git//versions:cart=v1,migrate=v1,report=v1,web=v2"),
             ("crash", "the same new versions as the failed vector"),
-            ("v3", "pulls/4 waits"),
+            ("v3", "pulls/4 is waiting"),
         ];
         shop.says_within(0, text.into_iter().find(|(tag, _)| *tag == newer).unwrap().1);
     }

@@ -119,7 +119,10 @@ fn v62_policies_of_people_stay_and_orphans_are_named() {
             let metadata = json!({"namespace": "shop", "name": name});
             ready(team.apply(&json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy", "metadata": metadata, "spec": spec}))).unwrap();
         }
-        has(&team.plan(&file(ALL), |_| ()).err().unwrap().to_string(), "the StagePolicy slow has a `rollout`");
+        has(
+            &team.plan(&file(ALL), |_| ()).err().unwrap().to_string(),
+            "the StagePolicy slow already defines a `rollout`",
+        );
         let shown = team.set_up("", |request| request.prunes = true);
         has(&shown, "the StagePolicy renamed refers to the stage production");
         has(&shown, "the StagePolicy of-app refers to the app basket in prod");

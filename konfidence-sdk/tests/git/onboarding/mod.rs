@@ -117,7 +117,10 @@ fn v58_a_held_app_takes_no_later_object_without_a_set_up() {
     story(|team| {
         team.commit("pay/dev", "web: {tag: v2}");
         team.add("pay/prod", "web: {tag: v1}");
-        has(&team.set_up("approval: false", auto_join), "warning: dev/pay is held: no Application");
+        has(
+            &team.set_up("approval: false", auto_join),
+            "warning: dev/pay is held, so nothing is promoted into or out of it: no Application",
+        );
         team.deploy("pay/dev");
         team.add("other/dev", "tag: v1");
         team.wait();
@@ -138,7 +141,7 @@ fn v56_a_stage_of_another_updater_is_only_shown() {
         team.wait();
         assert_eq!(
             team.status(),
-            "cart | v3 | v2 |\ncart in prod: read-only: another tool updates this stage's versions in git"
+            "cart | v3 | v2 |\ncart in prod: read-only: another tool updates this stage's versions in git, so Konfidence applies no gates and cannot roll back"
         );
         let request = Request::by("anna");
         assert!(matches!(

@@ -25,8 +25,7 @@ use crate::search::collections;
 const FILE: &str = "one-file.json.gz";
 
 const PROD: &str = "approvals: 2, soak: 1m, approveConfiguration: true, \
-                    window: {schedule: '0 9 * * MON-THU', duration: 7h, timeZone: Europe/Berlin}, \
-                    checks: [{name: errors, for: 10m, prometheus: {server: main, query: 'e{a=\"${app}\"}', max: 0.1}}]";
+                    window: {schedule: '0 9 * * MON-THU', duration: 7h, timeZone: Europe/Berlin}";
 
 #[derive(Serialize, Deserialize)]
 struct Saved {

@@ -130,7 +130,7 @@ fn v53_votes_count_only_for_the_version_that_has_got_them() {
     let other = world.host.propose("b", "prod/cart.yaml", "tag: 7.0.0");
     let promotion = ready(world.project().candidates("cart", "prod")).unwrap().remove(0).promotion;
     for voter in ["anna", "ben"] {
-        world.expect_status(&offered, false, "prod needs votes: konfidence approve cart --to prod -n shop");
+        world.expect_status(&offered, false, "prod needs approvals: konfidence approve cart --to prod -n shop");
         ready(world.project().approve(&promotion, &Request::by(voter))).unwrap();
     }
     world.expect_status(&offered, true, "The gates of prod are open");
@@ -154,7 +154,7 @@ fn v54_beyond_the_limit_the_forks_are_not_examined() {
     let fork = world.host.propose("fork/new", "README.md", "");
     let events = world.poll(3);
     assert_eq!(world.status_of(&oldest).map(|(is_open, _)| is_open), Some(true));
-    let limit = "because more than 100 are open; close some";
+    let limit = "Konfidence has not examined this pull request, because more than 100 are open; close some of them";
     assert_eq!(world.status_of(&fork), Some((false, limit.into())));
     assert!(
         matches!(&events[..], [only] if only.starts_with("more than 100 pull requests into the branch main")),

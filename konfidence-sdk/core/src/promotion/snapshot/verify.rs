@@ -30,7 +30,7 @@ pub enum Check {
     /// Reads the highest sequence number among the promotions that refer to the config by name, because the config has
     /// no `status.sequence` yet.
     Initialise,
-    /// Reads the config, because the cached copy is older than the one from which its newest promotion was created.
+    /// Reads the config from the API server, because the cached copy is older than the one from which its newest promotion was created.
     Config,
     /// Reads the config's source, because the cached copy is older than the one from which the newest promotion was
     /// created.

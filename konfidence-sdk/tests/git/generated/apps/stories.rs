@@ -233,5 +233,5 @@ fn v35_a_newer_candidate_does_not_close_a_revert() {
 fn v28_a_value_that_cannot_be_read_makes_its_app_unready() {
     let mut fleet = cart("");
     fleet.release("dev/cart", "1-ok@sha256:ab");
-    fleet.expect("dev/cart", "1-ok@sha256:ab", "dev/cart:1: `tag` does not have the form");
+    fleet.expect("dev/cart", "1-ok@sha256:ab", "dev/cart:1: the value at `tag` should have the format");
 }
