@@ -28,8 +28,8 @@ static EXEMPT_TEXT: LazyLock<Regex> = LazyLock::new(|| {
     regex(concat!(
         // The target of a link.
         r"\]\([^)]*\)",
-        // Helm's own commands and hooks.
-        r"|\bhelm (?:--kube-context \S+ )?(?:template|upgrade)\b|\b(?:pre|post)-upgrade\b|\bhelmfile template\b",
+        // Helm's own commands and hooks, and a program of PostgreSQL.
+        r"|\bhelm (?:--kube-context \S+ )?(?:template|upgrade)\b|\b(?:pre|post)-upgrade\b|\bhelmfile template\b|\bpg_upgrade\b",
         // The condition of a Stage, which has the name of a pipeline's kind.
         "|`Serving`",
         // Names that a team has to type: an account, a flag, and the field and the label of a check's Job.
