@@ -58,10 +58,10 @@ const THROUGH_GIT: [(Call, Result<&str, &str>, &str); 7] = [
         Err("which dev/dev has rolled back"),
         "konfidence status | grep '^web ' | grep -v '2 waits'",
     ),
-    (Name("web", "2"), Err("confirm it with --allow-rolled-back"), HOTFIX),
+    (Name("web", "2"), Err("or pass --allow-rolled-back"), HOTFIX),
     (Approve(WAITING, ""), Err("would take the hotfix cart=2 out of prod"), ""),
     (Approve(WAITING, "replaces cart=2"), Ok(""), "has prod web:2; has prod cart:1"),
-    (Name("shoes", "1"), Err("has no component shoes"), ""),
+    (Name("shoes", "1"), Err("--image cannot set shoes"), ""),
 ];
 
 /// Adopts a commit in `prod`, and releases the rolled-back tag to `dev` again.
