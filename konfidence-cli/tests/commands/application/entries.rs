@@ -70,7 +70,7 @@ const HOTFIX: &str = "git pull -q; sed -i s/cart:1/cart:2/ prod.yaml; git commit
     konfidence promote to-prod git//versions:cart=2,web=1; konfidence approve to-prod-4 -m adopted --wait
     kubectl -n shop-prod-stage wait stage/prod --for condition=Ready
     konfidence push --image web=2 --allow-rolled-back --wait
-    timeout 120 sh -c 'until kubectl -n shop get vectorpromotions -o json | grep -q doubts.*gone.back; do sleep 0.1; done'
+    timeout 120 sh -c 'until kubectl -n shop get vectorpromotions -o json | grep -q doubts.*has.reverted; do sleep 0.1; done'
     timeout 120 sh -c 'until kubectl -n shop get vectorpromotions | grep -q Waiting; do sleep 0.1; done'";
 
 fn shop_in_git() -> Option<Work> {
