@@ -11,8 +11,8 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # A run without caches needs about three hours of processor time (tests/README.md), and a private repository's runner
-    # has two processors, which may be the two threads of one core.
+    # A run without caches needs 90 minutes of processor time (tests/README.md), plus the build of its tools and the pods.
+    # A private repository's runner has two processors, which may be the two threads of one core.
     timeout-minutes: 240
     # The test node needs Debian's packages, and root with the right to create namespaces.
     container:

@@ -39,7 +39,7 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
     )
     .fails(3, &["shop-dev-stage already writes the field `dev.yaml cart.image"]);
     bash("sed -i 's/^  prod:/&\\n    from: qa/' konfidence.yaml; konfidence doctor")
-        .fails(1, &["stages.prod.from: `from` must name a stage", "(line 15)"]);
+        .fails(1, &["stages.prod.from: `from`", "qa is not such a stage", "(line 15)"]);
     bash("rm konfidence.yaml").ok();
     assert_eq!(push(r#"$'a"\nb'"#).code, Some(2));
     push("other.example/cart:1").fails(2, &["is not a valid tag for the image"]);
@@ -94,7 +94,7 @@ konfidence suspend cart --to prod; konfidence resume cart --to prod | grep 'cart
 konfidence rollback cart --to prod --version v1 -m slow --wait | grep 'serves cart v1'
 konfidence promote cart --to prod v9 | grep 'cart v9'; konfidence reject cart --to prod --version v9 -m no
 konfidence setup other.yaml |& grep 'not from other.yaml'
-konfidence status |& grep 'in konfidence.yaml: dev/old, prod/old;'
+konfidence status |& grep 'no longer in the repository or in konfidence.yaml: dev/old, prod/old;'
 konfidence doctor |& grep 'not set up yet: dev/new;'
 konfidence setup --yes; konfidence get configs | grep old-to-prod
 konfidence setup --yes --prune
