@@ -104,6 +104,26 @@ fn v48_a_gate_that_is_added_later_holds_a_waiting_version() {
 }
 
 #[test]
+fn v48_only_a_real_rollback_passes_a_gate_that_is_added_later() {
+    let in_prod_behind_a_gate = |world: World| {
+        world.give_prod(&json!({"name": "scan", "reported": {"users": ["scanner"]}}));
+        world.play(&[Merge]);
+        world.facts().present("prod").version.clone()
+    };
+    assert_eq!(in_prod_behind_a_gate(story("prod waits for a merge", &[Merge, RollBack], "1.1.0", "")), "1.0.0");
+
+    // The promotion of a version that prod has never had only claims to be a rollback.
+    let world = story("prod waits for a merge", &[], "1.0.0", "");
+    for promotion in world.collection("VectorPromotion").unwrap().list(None).items {
+        let annotations = json!({"konfidence.cloud/rollback": "it is urgent"});
+        let metadata =
+            json!({"namespace": "shop", "name": promotion.json()["metadata"]["name"], "annotations": annotations});
+        world.apply(&json!({"kind": "VectorPromotion", "metadata": metadata}));
+    }
+    assert_eq!(in_prod_behind_a_gate(world), "1.0.0");
+}
+
+#[test]
 fn v45_a_revert_counts_although_the_controllers_did_not_see_it() {
     let events = [Pause, RevertDevToOldVersion, Open, Restart];
     story("prod waits for a freeze", &events, "1.0.0", "dev has reverted cart 1.1.0");

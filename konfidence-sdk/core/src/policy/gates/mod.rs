@@ -22,7 +22,7 @@ use serde::Serialize;
 pub(super) use self::approvals::counts;
 use super::snapshot::{OUTDATED, Policy, StageView};
 use crate::internal::marks::apps::{ADOPTED, Adoption, InGit};
-use crate::internal::marks::{Marked, ROLLBACK, Recall};
+use crate::internal::marks::{Marked, ROLLBACK, Recall, incidents, vector_history};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
 
@@ -219,8 +219,10 @@ impl<'a> Gates<'a> {
     /// Returns the gates that ask about a vector which git has yet to get. It may wait for days, and they may change (V48).
     fn of_uncommitted(&self) -> Vec<GateState> {
         let (view, writer) = (self.view, self.view.writer());
-        let goes_back = writer.is_some_and(|it| it.has(&ROLLBACK))
-            || view.active_vector().is_some_and(|active| active.vector == view.vector());
+        // Whoever creates a promotion can annotate it as a rollback, so the Stage has to confirm that.
+        let is_rollback = writer.is_some_and(|it| it.has(&ROLLBACK))
+            && incidents::is_rollback(&*view.stage, view.vector(), &vector_history(&view.stage));
+        let goes_back = is_rollback || view.active_vector().is_some_and(|active| active.vector == view.vector());
         if view.awaits_commit() && !goes_back {
             self.of_versions(Some(view.vector()), writer, false)
         } else {
