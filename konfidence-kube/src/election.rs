@@ -156,10 +156,12 @@ impl Candidate {
                     if let kube::Error::Api(status) = &error
                         && matches!(status.code, 401 | 403 | 404)
                     {
-                        let remedy = if status.code == 404 {
-                            "name an existing namespace for Lease"
-                        } else {
-                            "grant get, watch, create and patch of Lease"
+                        let remedy = match status.code {
+                            401 => "renew the credentials of this process, which needs them to hold Lease",
+                            404 => "name an existing namespace for Lease",
+                            _ => {
+                                "check that the namespace is the right one, and grant get, watch, create and patch of Lease"
+                            }
                         };
                         ready.set(Some(format!("{}; {remedy} {}", status.message, self.name)));
                     }

@@ -191,13 +191,16 @@ async fn a_longer_lease_is_renewed_less_often_and_respected() {
 
 #[tokio::test(start_paused = true)]
 async fn a_candidate_without_permission_is_not_ready() {
-    let cluster = Cluster::new().await;
-    cluster.inject(|_| Some(Fault::Refused(StatusCode::FORBIDDEN)));
-    let candidate = Candidate::start(cluster.client(), "one");
-    until("readiness names the lease", async || candidate.health.is_ready().1.contains(LEASE)).await;
-    cluster.inject(|_| None);
-    candidate.elected().await;
-    assert!(candidate.health.is_ready().0);
+    for (code, remedy) in [(StatusCode::FORBIDDEN, "grant get"), (StatusCode::UNAUTHORIZED, "renew the credentials")] {
+        let cluster = Cluster::new().await;
+        cluster.inject(move |_| Some(Fault::Refused(code)));
+        let candidate = Candidate::start(cluster.client(), "one");
+        until("readiness names the lease", async || candidate.health.is_ready().1.contains(LEASE)).await;
+        assert!(candidate.health.is_ready().1.contains(remedy), "{code}");
+        cluster.inject(|_| None);
+        candidate.elected().await;
+        assert!(candidate.health.is_ready().0);
+    }
 }
 
 #[tokio::test(start_paused = true)]
