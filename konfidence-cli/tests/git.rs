@@ -91,6 +91,7 @@ git pull -q; grep v2 prod/cart.yaml
 konfidence history cart --to prod | grep 'v1 → v2'; konfidence explain cart --to prod | grep 'wanted: cart v2'
 konfidence history cart |& grep 'write --to dev or --to prod'; konfidence freeze prod -m stop |& grep landscape/prod
 konfidence suspend cart --to prod; konfidence resume cart --to prod | grep 'cart-to-prod resumed'
+konfidence resume cart --to prod | grep 'continue any commit or revert'
 konfidence rollback cart --to prod --version v1 -m slow --wait | grep 'serves cart v1'
 konfidence promote cart --to prod v9 | grep 'cart v9'; konfidence reject cart --to prod --version v9 -m no
 konfidence setup other.yaml |& grep 'not from other.yaml'
