@@ -1,6 +1,7 @@
 //! The set-up of a project with apps. It commits nothing, because each Stage adopts what git has (V34).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -21,7 +22,7 @@ use crate::store::{Key, Namespace, Precondition, Query, StoreError};
 
 /// Number of Stages that are applied at once.
 const CONCURRENCY: usize = 8;
-/// Number of seconds that the set-up waits for one Stage to adopt its versions.
+/// Number of seconds after which the set-up gives up if no further Stage has adopted its versions.
 const ADOPTION_WAIT: usize = 90;
 
 #[doc(hidden)]
@@ -133,21 +134,43 @@ impl Entry<'_> {
             Ok::<_, PushesError>(())
         });
         applying.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
-        for PlannedStage { landscape, key, .. } in stages.iter().filter(|stage| !stage.is_held) {
-            let mut seconds = 0..ADOPTION_WAIT;
-            while let Some(empty) = self.store.get_live(key).await?.filter(|stored| stored.spec.vector.is_empty()) {
-                let remedy = InGit::of(&*empty)
-                    .fault
-                    .unwrap_or("check that the controllers are running with the git domain enabled".into());
-                let why = format!(
-                    "timed out waiting for Stage {landscape}/{} to read its current versions from git: {remedy}",
-                    key.name()
-                );
-                seconds.next().ok_or(PushesError::TimedOut(why))?;
+        self.await_adoptions(stages, host).await
+    }
+
+    /// Waits until each Stage has a vector. The controllers take the Stages in an order of their own, so in a large
+    /// project one Stage may wait for long. The set-up therefore goes on waiting while other Stages get their vectors.
+    async fn await_adoptions(&self, stages: &[PlannedStage], host: &impl SetupHost) -> Result<(), PushesError> {
+        let stages: Vec<_> = stages.iter().filter(|stage| !stage.is_held).collect();
+        let mut earlier_count = stages.len();
+        for stage in &stages {
+            let mut seconds = 0;
+            while let Some(empty) = self.without_vector(stage).await? {
+                if seconds == ADOPTION_WAIT {
+                    let (fault, mut count) = (InGit::of(&*empty).fault, 0);
+                    for other in &stages {
+                        count += usize::from(self.without_vector(other).await?.is_some());
+                    }
+                    if fault.is_some() || count >= earlier_count {
+                        let remedy = fault
+                            .unwrap_or("check that the controllers are running with the git domain enabled".into());
+                        return Err(PushesError::TimedOut(format!(
+                            "timed out waiting for Stage {}/{} to read its current versions from git: {remedy}",
+                            stage.landscape,
+                            stage.key.name()
+                        )));
+                    }
+                    (earlier_count, seconds) = (count, 0);
+                }
+                seconds += 1;
                 host.pause(Duration::from_secs(1)).await;
             }
         }
         Ok(())
+    }
+
+    /// Returns the stored Stage if it has no vector yet.
+    async fn without_vector(&self, stage: &PlannedStage) -> Result<Option<Arc<Stage>>, StoreError> {
+        Ok(self.store.get_live(&stage.key).await?.filter(|stored| stored.spec.vector.is_empty()))
     }
 
     /// Updates the objects of an app that has joined by itself. An apply would not remove a field that the controllers have set.

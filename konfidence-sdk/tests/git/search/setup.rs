@@ -1,6 +1,6 @@
 //! `konfidence setup --prune`, with the controllers running between any two of its writes.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::policy::Author;
 use serde_json::{Value, json};
 
+use super::events::Start;
 use super::facts::Settings;
 use super::ready;
 use super::world::{Running, World};
@@ -115,5 +116,51 @@ impl Running<'_> {
         ready(project.set_up_apps(&expansion, &common, &admin))
             .map_err(|error| format!("the set-up fails: {error}"))?;
         admin.verdict.into_inner().map(|()| changes.offered_again)
+    }
+}
+
+/// Stands in for controllers that give one of these Stages a vector every minute, starting with the last.
+struct SlowControllers<'a> {
+    world: &'a World,
+    stages: RefCell<Vec<Value>>,
+    seconds: Cell<u64>,
+}
+
+impl SetupHost for SlowControllers<'_> {
+    async fn apply(&self, _: &Value) -> Result<(), PushesError> {
+        Ok(())
+    }
+
+    async fn author(&self) -> Result<Author, PushesError> {
+        Ok(Author::new("admin", Vec::new()))
+    }
+
+    async fn pause(&self, time: Duration) {
+        self.seconds.set(self.seconds.get() + time.as_secs());
+        if self.seconds.get().is_multiple_of(60)
+            && let Some(stage) = self.stages.borrow_mut().pop()
+        {
+            self.world.apply(&stage);
+        }
+    }
+}
+
+#[test]
+fn the_set_up_waits_for_as_long_as_further_stages_read_git() {
+    // The number of Stages that never get a vector, the result, and its time.
+    for (stuck, is_ok, seconds) in [(0, true, 180), (1, false, 270), (3, false, 90)] {
+        let world = World::restore(Start::named("nothing waits").world());
+        let apps = Apps::parse(&file(&world.facts().settings)).unwrap().unwrap();
+        let expansion = apps.expand(&ready(apps.read(&*world.host, &Credentials::default())).unwrap()).unwrap();
+        let mut stages = Vec::new();
+        for stage in &expansion.stages {
+            let metadata = json!({"namespace": stage.environment.namespace, "name": stage.app});
+            let with = |vector| json!({"kind": "Stage", "metadata": metadata, "spec": {"vector": vector}});
+            world.apply(&with(""));
+            stages.push(with("git//versions:cart=1.0.0"));
+        }
+        let host = SlowControllers { world: &world, stages: stages.split_off(stuck).into(), seconds: Cell::new(0) };
+        let result = ready(world.project().set_up_apps(&expansion, &[], &host));
+        assert_eq!((result.is_ok(), host.seconds.get()), (is_ok, seconds), "{stuck}: {result:?}");
     }
 }
