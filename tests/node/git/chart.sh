@@ -12,7 +12,8 @@ chart_images() {
         for name in web cart worker; do node-image push "$REGISTRY/$project/$name:$tag" "$serve" busybox index.html; done
         for name in report migrate; do node-image push "$REGISTRY/$project/$name:$tag" /bin/true busybox; done
     done
-    node-image push "$web:late" '/bin/sh,-c,httpd -p 8080 -h /; sleep 30; exit 1' busybox index.html
+    # This image crashes again and again once the test has created a file. A pod keeps /dev/shm when its container restarts.
+    node-image push "$web:late" '/bin/sh,-c,httpd -p 8080 -h /; until [ -e /dev/shm/crash ]; do sleep 1; done; sleep 30; exit 1' busybox index.html
     node-image push "$web:unready" /bin/sleep,3600 busybox
     node-image push "$web:unplaced" /bin/true busybox
     for name in web worker migrate; do node-image push "$REGISTRY/$project/$name:crashes" /bin/false busybox; done

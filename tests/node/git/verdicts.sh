@@ -117,6 +117,9 @@ late() {
 END
     vector=$(konfidence push --image web=late --wait)
     began=$SECONDS
+    for pod in $(kubectl -n "$project-dev" get pods -o 'custom-columns=NAME:.metadata.name,IMAGE:.spec.containers[0].image' | awk '/web:late/ {print $1}'); do
+        kubectl -n "$project-dev" exec "$pod" -- /bin/sh -c ': >/dev/shm/crash'
+    done
     approve -m "releases $vector, even if it is down"
     await '^Ready=False.*(crashed|CrashLoopBackOff)' conditions dev
     while ((SECONDS - began < 240)); do
