@@ -1,4 +1,4 @@
-//! `konfidence setup --prune`, with the controllers running between any two of its writes.
+//! The set-up of a project with apps: with the controllers running between any two of its writes, and with slow controllers.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
