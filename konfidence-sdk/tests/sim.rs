@@ -20,11 +20,13 @@ fn worlds(seeds: std::ops::Range<u64>) {
 // Two halves, so that two cores share the time.
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn s1_to_s6_p12_p13_p22_hold_in_random_worlds() {
     worlds(0..180);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn s1_to_s6_p12_p13_p22_hold_in_other_random_worlds() {
     worlds(180..360);
 }

@@ -13,7 +13,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::workspace::{self, is_part};
-use crate::{TaskError, TaskResult};
+use crate::{TaskError, TaskResult, files};
 
 /// Crates that use a network.
 const NETWORK: [&str; 11] = [
@@ -49,8 +49,20 @@ const ARROWS: [(&str, &[&str]); 8] = [
 const PURE: [(&str, &[&str]); 3] =
     [("konfidence-types", &["cel"]), ("konfidence-sdk", &["sim", "mock"]), ("embedded-tool", &[])];
 
-/// Fails with every violation.
+/// Runs both checks. The first needs no build, so it reports its violations at once.
 pub(crate) fn check(root: &Path) -> TaskResult {
+    check_imports(root)?;
+    check_domains(root)
+}
+
+/// Fails with every shared file that lacks the lines of a domain.
+pub(crate) fn check_domains(root: &Path) -> TaskResult {
+    let sdk = read_sources(&root.join("konfidence-sdk"))?;
+    files::report(&domains::omissions(root, crate::facts::get(root)?, &domains::discover(&sdk)))
+}
+
+/// Fails with every dependency, import and search of a message that the architecture forbids.
+pub(crate) fn check_imports(root: &Path) -> TaskResult {
     let mut violations = Vec::new();
     for (package, features) in PURE {
         for features in [&[], features] {
@@ -62,8 +74,6 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     let sdk = read_sources(&root.join("konfidence-sdk"))?;
     let domains = domains::discover(&sdk);
     violations.extend(imports_across(&sdk, &domains));
-    violations.extend(unbuilt_tests(root)?);
-    violations.extend(domains::omissions(root, crate::facts::get(root)?, &domains));
     violations.extend(wording::violations(root)?);
     violations.extend(entries::violations(root)?);
     for folder in [
@@ -193,22 +203,8 @@ fn imports_across(sdk: &BTreeMap<PathBuf, String>, domains: &[&str]) -> Vec<Stri
     violations
 }
 
-/// Returns the files with tests in libraries whose manifest says that they have none, so that those would never run.
-fn unbuilt_tests(root: &Path) -> TaskResult<Vec<String>> {
-    let mut violations = Vec::new();
-    for package in workspace::packages(root)? {
-        if package.targets.iter().any(|it| it.kind == ["lib"] && !it.test) {
-            let sources = read_sources(&package.folder().join("src"))?;
-            violations.extend(sources.iter().filter(|(_, text)| text.contains("#[cfg(test)]")).map(|(path, _)| {
-                format!("{}: src/{} has tests; remove `test = false` from the manifest", package.name, path.display())
-            }));
-        }
-    }
-    Ok(violations)
-}
-
 /// Returns every Rust file below a folder: its relative path and its text.
-fn read_sources(root: &Path) -> TaskResult<BTreeMap<PathBuf, String>> {
+pub(crate) fn read_sources(root: &Path) -> TaskResult<BTreeMap<PathBuf, String>> {
     let mut sources = BTreeMap::new();
     let mut folders = vec![PathBuf::new()];
     while let Some(folder) = folders.pop() {

@@ -35,10 +35,10 @@
 //! | `cargo xtask release --repository R --registry R` | builds the files of a release into `target/release-files`; `--publish` pushes its image and chart |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
 //! | `cargo xtask publish [--dry-run]` | uploads the crates in the order of their dependencies; with `--dry-run` only packages and checks them |
-//! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
-//! | `cargo xtask test [--pods] [--full]` | runs all checks, format, lints, docs and the ordinary tests; with `--pods` also four releases on real pods and the lints of other features, and with `--full` all further parts |
+//! | `cargo xtask tools [--all]` | fetches the pinned tools, and prints a `PATH` that has them; with `--all` also builds the programs of the further parts |
+//! | `cargo xtask test [--pods] [--full]` | runs all checks, `cargo test`, the lints and the tests with servers; with `--pods` also releases on real pods, and with `--full` all further parts |
 //! | `cargo xtask test --changed REV [--list]` | also runs the parts that guard what has changed since `REV`; with `--list` only prints them |
-//! | `cargo xtask test --only PART,...` | runs only these further parts |
+//! | `cargo xtask test --only PART,...` | runs only these further parts, or pieces of them such as `git/hosts` |
 
 mod ablation;
 mod api;
@@ -216,8 +216,12 @@ enum Task {
         dry_run: bool,
     },
     /// Fetch the pinned tools, and print a PATH that has them
-    Tools,
-    /// Run the checks and the ordinary tests, and further parts on request
+    Tools {
+        /// Also fetch and build the programs that only the further parts need
+        #[arg(long)]
+        all: bool,
+    },
+    /// Run the checks, `cargo test` and the tests with servers, and further parts on request
     Test(test::Arguments),
 }
 
@@ -251,7 +255,10 @@ fn main() -> ExitCode {
             packages::run(&root, check).and_then(|()| if install { packages::install(&root) } else { Ok(()) })
         }
         Task::Publish { dry_run } => publish::run(&root, dry_run),
-        Task::Tools => test::fetch().map(|()| println!("{}", real_apiserver::tools::path().display())),
+        Task::Tools { all } => {
+            let fetched = if all { test::fetch_for_all_parts() } else { test::fetch() };
+            fetched.map(|()| println!("{}", real_apiserver::tools::path().display()))
+        }
         Task::Test(arguments) => test::run(&root, &arguments),
     };
     match done {

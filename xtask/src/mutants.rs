@@ -25,7 +25,7 @@ pub(crate) fn run(root: &Path, files: &[String]) -> TaskResult {
         command.args(["--file", file]);
     }
     let status = command
-        .args(["--cargo-arg=--lib", "--baseline", "skip", "--timeout", "300", "--", "--"])
+        .args(["--cargo-arg=--lib", "--baseline", "skip", "--timeout", "300", "--", "--", "--include-ignored"])
         .args(TESTS)
         .status()
         .map_err(|error| TaskError::new(format!("cargo mutants: {error}")))?;

@@ -15,6 +15,10 @@ pub(crate) struct Package {
     pub(crate) features: BTreeMap<String, Vec<String>>,
     pub(crate) targets: Vec<Target>,
     pub(crate) metadata: Value,
+    /// Whether cargo selects it when a command names no package.
+    #[serde(skip)]
+    pub(crate) is_default: bool,
+    id: String,
     dependencies: Vec<Dependency>,
     /// The registries that it may be published to; `None` for all.
     publish: Option<Vec<String>>,
@@ -32,7 +36,7 @@ pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) kind: Vec<String>,
     pub(crate) src_path: PathBuf,
-    /// Whether cargo builds its unit tests.
+    /// Whether `cargo test` runs its tests without being asked for this target.
     pub(crate) test: bool,
 }
 
@@ -45,6 +49,13 @@ pub(crate) fn is_part(name: &str) -> bool {
 pub(crate) fn exporter(name: &str) -> &str {
     let wholes = ["konfidence-sdk", "konfidence_sdk", "konfidence-kube", "konfidence_kube"];
     wholes.into_iter().find(|whole| name.starts_with(whole)).unwrap_or(name)
+}
+
+impl Target {
+    /// Returns `lib`, `bin`, `example`, `test` or the like.
+    pub(crate) fn kind(&self) -> &str {
+        self.kind.first().map_or("", String::as_str)
+    }
 }
 
 impl Package {
@@ -67,10 +78,14 @@ pub(crate) fn packages(root: &Path) -> TaskResult<Vec<Package>> {
     #[derive(Deserialize)]
     struct Metadata {
         packages: Vec<Package>,
+        workspace_default_members: Vec<String>,
     }
     let text = program::output(&mut program::cargo(root, &["metadata", "--no-deps", "--format-version=1"]))?;
-    let metadata: Metadata =
+    let mut metadata: Metadata =
         serde_json::from_str(&text).map_err(|error| TaskError::new(format!("cargo metadata: {error}")))?;
+    for package in &mut metadata.packages {
+        package.is_default = metadata.workspace_default_members.contains(&package.id);
+    }
     Ok(metadata.packages)
 }
 

@@ -1,4 +1,5 @@
-//! What Helm would do between two renderings: `cargo run --example impact -- main.yaml branch.yaml`.
+//! What Helm would do between two renderings:
+//! `cargo run --package embedded-application --example impact -- main.yaml branch.yaml`.
 
 use std::error::Error;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! Screenshots. `cargo test --package konfidence-cli console::pictures -- --ignored` writes those of the book,
+//! Screenshots. `cargo test --package konfidence-cli --test cli console::pictures -- --ignored` writes those of the book,
 //! and every page in both themes and several widths into `target/tmp/console`.
 
 use std::fs;

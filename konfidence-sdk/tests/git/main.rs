@@ -236,6 +236,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow, so `cargo xtask test` runs it"]
     fn v6_v8_v13_hold_with_crashes_stale_caches_and_late_pushes(
         events in prop::collection::vec((0..12, prop::array::uniform3(prop_oneof![Just(0), 1..30u64])), 20),
     ) {

@@ -13,6 +13,7 @@ use super::checks::{QUERY, prometheus};
 use super::world::*;
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn a_rollout_ends_the_same_way_if_the_controllers_are_killed_after_any_write() {
     for (value, end) in [("0", (2, 2, 100)), ("1", (1, 2, 0))] {
         for writes in 0.. {
@@ -121,6 +122,7 @@ fn random_world(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn g40_g44_g48_hold_in_random_worlds() {
     (0..6).for_each(random_world);
 }

@@ -61,6 +61,7 @@ fn g53_without_evidence_a_vector_keeps_its_users_and_needs_an_override_to_flow_o
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn g54_a_failure_takes_the_stage_back_through_any_gate_wherever_the_controllers_are_killed() {
     for writes in 0.. {
         let mut world = watched("");

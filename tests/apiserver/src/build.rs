@@ -69,7 +69,7 @@ pub fn has_go() -> bool {
 
 /// Returns whether [`build`] returns the release that the Go modules pin, which the embedded API is compared with.
 pub fn has_pinned() -> bool {
-    pinned().is_ok_and(|binaries| binaries.is_complete()) || (tools::is_ci() && has_go())
+    pinned().is_ok_and(|binaries| binaries.is_complete())
 }
 
 /// Returns whether [`build`] has the means to return any server.
@@ -77,13 +77,13 @@ pub(crate) fn has_any() -> bool {
     has_pinned() || READY_MADE.iter().all(|package| tools::installed(package).is_some()) || tools::has_micromamba()
 }
 
-/// Returns the pinned release if it is in the cache, and otherwise fetches the older one that conda-forge has. Only with
-/// `CI=true` does it build, because that takes longer than all tests.
+/// Returns the pinned release if it is in the cache, and otherwise fetches the older one that conda-forge has. It
+/// never builds, because that takes twenty minutes of processor time.
 ///
 /// # Errors
 /// As [`build_pinned`].
 pub fn build() -> Result<Binaries, Error> {
-    if has_pinned() { build_from_source() } else { ready_made() }
+    if has_pinned() { pinned() } else { ready_made() }
 }
 
 /// Builds what is not yet in the cache: `$XDG_CACHE_HOME/konfidence/apiserver/<hash>`, or the same under `~/.cache`.

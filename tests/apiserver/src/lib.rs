@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Nothing of Kubernetes is in this repository: exact versions in `go.mod`, checksums in `go.sum`, and a file of
-//! imports. The ordinary `go` client fetches and builds them, in CI or on request, because that takes many minutes.
+//! imports. The ordinary `go` client fetches and builds them, for the further parts or on request, because that takes many minutes.
 //! Until then, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need,
 //! and [`definitions`] the kinds of other projects.
 

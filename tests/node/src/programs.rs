@@ -51,7 +51,7 @@ pub fn fetch() -> Result<Programs, Error> {
     if let Some(tool) = tools::TOOLS.iter().find(|tool| TOOLS.contains(&tool.name) && !tool.is_present()) {
         return Err(Error(format!("the node needs {}: {}", tool.name, tool.remedy())));
     }
-    let server = real_apiserver::build_pinned()?;
+    let server = real_apiserver::build()?;
     let mut files = vec![server.etcd(), server.kube_apiserver(), server.kube_controller_manager(), server.kubectl()];
     for (package, programs) in CONDA {
         let folder = tools::install(package)?;

@@ -22,7 +22,8 @@ pub(crate) use links::preprocess;
 
 /// Builds the book, and runs the tests of its examples.
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
-    build(root, check)?;
+    generate(root, check)?;
+    build(root)?;
     let test = |arguments: &[&str]| {
         program::succeed(program::cargo(root, &["test", "--workspace", "--all-features"]).args(arguments))
     };
@@ -31,10 +32,14 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
     test(&["--doc", "AddADomain"])
 }
 
-/// Writes `docs/kinds` and `docs/rules` or with `check` compares them, checks the pages, and builds `target/book`.
-pub(crate) fn build(root: &Path, check: bool) -> TaskResult {
+/// Writes `docs/kinds` and `docs/rules`, or with `check` compares them.
+pub(crate) fn generate(root: &Path, check: bool) -> TaskResult {
     generated::bring_up_to_date(&root.join("docs/kinds"), "book", &|| kinds::files(root), check)?;
-    generated::bring_up_to_date(&root.join("docs/rules"), "book", &|| rules::files(root), check)?;
+    generated::bring_up_to_date(&root.join("docs/rules"), "book", &|| rules::files(root), check)
+}
+
+/// Checks the pages, and builds `target/book`.
+pub(crate) fn build(root: &Path) -> TaskResult {
     let files = read(root)?;
     let checks = [links::broken, links::unlisted, content::uncompiled, content::omitted, team::faults];
     report(&checks.map(|find_faults| find_faults(&files)).concat())?;
@@ -72,7 +77,7 @@ fn read(root: &Path) -> TaskResult<Files> {
             let path = format!("{folder}{}", entry.file_name().display());
             if entry.file_type().map_err(failed)?.is_dir()
                 && path != "target"
-                && (path == ".ci" || !path.starts_with('.'))
+                && (path == ".ci" || path.starts_with(".github") || !path.starts_with('.'))
             {
                 folders.push(format!("{path}/"));
             }

@@ -5,7 +5,7 @@ use std::process::Command;
 use super::{Promises, requires};
 use crate::{TaskResult, pattern, program};
 
-pub(super) const PROGRAMS: [&str; 6] = [
+pub(crate) const PROGRAMS: [&str; 6] = [
     "konfidence",
     "konfidence-api",
     "konfidence-controllers",

@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+pub(crate) use help::PROGRAMS;
 pub(crate) use rust::Libraries;
 
 use crate::{TaskError, TaskResult, api, files, program};
@@ -40,7 +41,7 @@ pub(crate) fn run(root: &Path, build: bool) -> TaskResult {
 
 fn prepare(root: &Path) -> TaskResult {
     program::succeed(&mut api::document(root)?)?;
-    program::succeed(program::build(root).args(help::PROGRAMS.map(|name| format!("--bin={name}"))))
+    program::succeed(program::build(root).args(PROGRAMS.map(|name| format!("--bin={name}"))))
 }
 
 /// Checks the fields of the custom resources, the chart's values and the crates' features.

@@ -1,59 +1,49 @@
 //! The test binaries of the workspace, as commands. Cargo itself would run them one after another.
 //!
-//! The tests of a binary that have the same [place](super::places) are one command. Each module of a `tests/main.rs` is a
+//! The tests of a binary that have the same [tier](super::tiers) are one command. Each module of a `tests/main.rs` is a
 //! command of its own, so that the modules run side by side.
 //!
 //! A package's `[package.metadata.tests]` may have `need`, the tools without which none of its integration tests can
 //! run, and `slow`, the names of the binaries and modules that take longest. Those start first, so that none runs alone at the end.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde::Deserialize;
 
-use super::places::{Listed, ON_A_NODE, PLACES, Place, Row};
-use crate::workspace::{self, Package, Target};
-use crate::{TaskResult, files, program};
+use super::parts::Profile;
+use super::tiers::{ON_A_NODE, TestTarget, Tier};
+use crate::workspace::{self, Package};
+use crate::{TaskResult, compat, files, program};
 
 pub(super) struct Test {
     pub(super) name: String,
     pub(super) command: Command,
-    pub(super) place: Place,
-    pub(super) timing: Timing,
+    pub(super) tier: Tier,
+    /// Whether it is an ignored test of a part. Such a test starts a node or keeps the processors busy for minutes.
+    pub(super) runs_alone: bool,
     pub(super) starts_a_node: bool,
     is_slow: bool,
-}
-
-/// What may run while a test does.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timing {
-    /// It runs in virtual time, and so may wait for a processor for any length of time.
-    Untimed,
-    /// It has timeouts, and runs beside a few others.
-    Timed,
-    /// It is marked `#[ignore]`, because it starts a node or takes minutes. No other test with timeouts runs beside it.
-    Alone,
 }
 
 /// Cargo's message about a built program.
 #[derive(Deserialize)]
 struct Artifact {
-    manifest_path: PathBuf,
-    target: Target,
-    profile: Profile,
+    target: workspace::Target,
+    profile: ArtifactProfile,
     executable: PathBuf,
 }
 
 #[derive(Deserialize)]
-struct Profile {
+struct ArtifactProfile {
     test: bool,
 }
 
 /// A built test binary, with the names of its tests.
 struct Binary<'a> {
-    package: &'a Package,
-    artifact: &'a Artifact,
+    of: TestTarget<'a>,
+    executable: &'a Path,
     names: Vec<String>,
     ignored: Vec<String>,
 }
@@ -63,115 +53,136 @@ struct Binary<'a> {
 struct Group<'a> {
     /// Such as `console::`; empty unless the binary is a `tests/main.rs`.
     module: &'a str,
-    place: Place,
+    tier: Tier,
     is_ignored: bool,
 }
 
-/// Builds all tests, and returns those of `places` that can run here, in the order in which to start them.
+/// Builds the binaries that have tests of `tiers`, and returns the tests that can run here, in the order in which to start them.
 ///
-/// Fails if a test has no place, or if a row of the table has no test.
-pub(super) fn build(root: &Path, places: &[Place]) -> TaskResult<Vec<Test>> {
-    let artifacts = compile(root)?;
-    let (mut tests, mut faults) = (Vec::new(), Vec::new());
-    let mut unused_rows: Vec<&Row> = PLACES.iter().collect();
-    for package in &workspace::packages(root)? {
-        for artifact in artifacts.iter().filter(|artifact| artifact.manifest_path == package.manifest_path) {
-            let binary = Binary::list(package, artifact)?;
-            let mut groups: BTreeMap<Group, Vec<&str>> = BTreeMap::new();
-            for test in binary.tests() {
-                unused_rows.retain(|row| Some(*row) != test.row());
-                match test.place() {
-                    Ok(place) => groups.entry(binary.group(&test, place)).or_default().push(test.name),
-                    Err(fault) => faults.push(fault),
-                }
-            }
-            groups.retain(|group, _| places.contains(&group.place));
-            if !groups.is_empty() && binary.has_tools()? {
-                tests.extend(groups.iter().map(|(group, names)| binary.test(group, names)));
-            }
-        }
+/// Fails if a test of those binaries has no tier, or if one of their rows has no test.
+pub(super) fn build(root: &Path, profile: Profile, tiers: &[Tier]) -> TaskResult<Vec<Test>> {
+    let packages = workspace::packages(root)?;
+    let targets = TestTarget::all(&packages).filter(|target| tiers.iter().any(|tier| target.may_have(*tier)));
+    let targets: Vec<_> = targets.collect();
+    if profile == Profile::Test && !targets.is_empty() {
+        // The tests of one package start the programs of another.
+        let programs = compat::PROGRAMS.map(|name| format!("--bin={name}"));
+        program::output(program::build(root).args(programs).stderr(Stdio::inherit()))?;
     }
-    faults.extend(
-        unused_rows.iter().map(|row| format!("no test is left for {row:?}; correct it in xtask/src/test/places.rs")),
-    );
-    files::report(&faults)?;
-    tests.sort_by_key(|test| !test.is_slow);
-    Ok(tests)
+    list(&targets, &compile(root, profile, &packages, &targets)?, tiers)
 }
 
-fn compile(root: &Path) -> TaskResult<Vec<Artifact>> {
-    let mut cargo = program::cargo(root, &["test", "--workspace", "--all-features", "--no-run"]);
+/// Does the same for the unit tests of libraries that CI runs.
+pub(super) fn build_of_libraries(root: &Path) -> TaskResult<Vec<Test>> {
+    let packages = workspace::packages(root)?;
+    let targets = TestTarget::all(&packages).filter(|target| target.name() == "lib" && target.may_have(Tier::Ci));
+    let targets: Vec<_> = targets.collect();
+    list(&targets, &compile(root, Profile::Test, &packages, &targets)?, &[Tier::Ci])
+}
+
+fn compile(root: &Path, profile: Profile, packages: &[Package], targets: &[TestTarget]) -> TaskResult<Vec<Artifact>> {
+    if targets.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut selected: BTreeSet<_> = targets.iter().map(|target| &target.package.name).collect();
+    let mut cargo = program::cargo(root, &["test", "--all-features", "--no-run"]);
+    match profile {
+        // With these packages, cargo chooses the features of `cargo test`, and so reuses its libraries.
+        Profile::Test => selected.extend(packages.iter().filter(|it| it.is_default).map(|it| &it.name)),
+        Profile::Search => _ = cargo.arg("--profile=search"),
+    }
+    cargo.args(selected.iter().map(|name| format!("--package={name}")));
+    cargo.args(targets.iter().map(TestTarget::flag).collect::<BTreeSet<_>>());
     let messages = program::output(cargo.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit()))?;
     let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
     Ok(artifacts.filter(|artifact| artifact.profile.test).collect())
 }
 
+fn list(targets: &[TestTarget], artifacts: &[Artifact], tiers: &[Tier]) -> TaskResult<Vec<Test>> {
+    let (mut tests, mut faults) = (Vec::new(), Vec::new());
+    for target in targets {
+        let Some(artifact) = artifacts.iter().find(|artifact| artifact.target.src_path == target.target.src_path)
+        else {
+            faults.push(format!("cargo has not built the tests of {}", target.target.src_path.display()));
+            continue;
+        };
+        let binary = Binary::list(*target, &artifact.executable)?;
+        let mut groups: BTreeMap<Group, Vec<&str>> = BTreeMap::new();
+        let mut unused_rows: Vec<_> = target.rows().collect();
+        for name in &binary.names {
+            let is_ignored = binary.ignored.contains(name);
+            unused_rows.retain(|row| Some(*row) != target.row_of(name, is_ignored));
+            match target.tier_of(name, is_ignored) {
+                Ok(tier) => {
+                    groups.entry(Group { module: binary.module(name), tier, is_ignored }).or_default().push(name);
+                }
+                Err(fault) => faults.push(fault),
+            }
+        }
+        faults.extend(
+            unused_rows.iter().map(|row| format!("no test is left for {row:?}; correct it in xtask/src/test/tiers.rs")),
+        );
+        groups.retain(|group, _| tiers.contains(&group.tier));
+        if !groups.is_empty() && binary.has_tools()? {
+            tests.extend(groups.iter().map(|(group, names)| binary.test(group, names)));
+        }
+    }
+    files::report(&faults)?;
+    tests.sort_by_key(|test| !test.is_slow);
+    Ok(tests)
+}
+
 impl<'a> Binary<'a> {
-    fn list(package: &'a Package, artifact: &'a Artifact) -> TaskResult<Self> {
+    fn list(of: TestTarget<'a>, executable: &'a Path) -> TaskResult<Self> {
         let list = |flags: &[&str]| -> TaskResult<Vec<String>> {
-            let mut command = program::command(&artifact.executable, package.folder());
+            let mut command = program::command(executable, of.package.folder());
             let printed = program::output(command.args(["--list", "--format=terse"]).args(flags))?;
             Ok(printed.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
         };
-        Ok(Self { package, artifact, names: list(&[])?, ignored: list(&["--ignored"])? })
+        Ok(Self { of, executable, names: list(&[])?, ignored: list(&["--ignored"])? })
     }
 
-    /// Returns `test`, `bin` or `example`, or `None` for a library.
-    fn kind(&self) -> Option<&str> {
-        self.artifact.target.kind.first().map(String::as_str).filter(|kind| ["test", "bin", "example"].contains(kind))
-    }
-
-    fn tests(&self) -> impl Iterator<Item = Listed<'_>> {
-        let target = self.kind().map_or("lib", |_| &self.artifact.target.name);
-        let package = &self.package.name;
-        self.names.iter().map(move |name| Listed { package, target, name, is_ignored: self.ignored.contains(name) })
-    }
-
-    fn group<'t>(&self, test: &Listed<'t>, place: Place) -> Group<'t> {
-        let has_modules = self.artifact.target.src_path.ends_with("tests/main.rs");
-        let module = test.name.split_inclusive("::").next().filter(|_| has_modules).unwrap_or_default();
-        Group { module, place, is_ignored: test.is_ignored }
+    fn module<'t>(&self, name: &'t str) -> &'t str {
+        let has_modules = self.of.target.src_path.ends_with("tests/main.rs");
+        name.split_inclusive("::").next().filter(|_| has_modules).unwrap_or_default()
     }
 
     /// Returns a list of the package's `[package.metadata.tests]`.
     fn metadata(&self, key: &str) -> impl Iterator<Item = &str> {
-        self.package.metadata["tests"][key].as_array().into_iter().flatten().filter_map(|name| name.as_str())
+        self.of.package.metadata["tests"][key].as_array().into_iter().flatten().filter_map(|name| name.as_str())
     }
 
     fn has_tools(&self) -> TaskResult<bool> {
         let mut has_tools = true;
-        for tool in self.metadata("need").filter(|_| self.kind() == Some("test")) {
-            has_tools &= program::has(tool, &format!("the integration tests of {}", self.package.name))?;
+        for tool in self.metadata("need").filter(|_| self.of.target.kind() == "test") {
+            has_tools &= program::has(tool, &format!("the integration tests of {}", self.of.package.name))?;
         }
         Ok(has_tools)
     }
 
     /// Returns the command that runs the tests `names`.
     fn test(&self, group: &Group, names: &[&str]) -> Test {
-        let (package, target) = (&self.package.name, &self.artifact.target.name);
-        let mut command = program::command(&self.artifact.executable, self.package.folder());
-        command.env("CARGO_MANIFEST_DIR", self.package.folder());
+        let (package, target) = (self.of.package, self.of.name());
+        let mut command = program::command(self.executable, package.folder());
+        command.env("CARGO_MANIFEST_DIR", package.folder());
         // No test may reach the user's cluster, not even by a mistake in it.
         command.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST");
-        let timing = if group.is_ignored {
+        if group.is_ignored {
             command.args(["--ignored", "--nocapture", "--exact"]).args(names);
-            Timing::Alone
         } else {
             // The report of a skip is in the output of a test that passes.
             command.args(["--show-output", "--exact"]);
             // The harness of the end-to-end tests takes only one name to run, but any number to skip.
             let others = self.names.iter().filter(|name| !names.contains(&name.as_str()));
             command.args(others.map(|name| format!("--skip={name}")));
-            if package.starts_with("konfidence-sdk") { Timing::Untimed } else { Timing::Timed }
-        };
-
-        let selection = self.kind().map_or("--lib".to_owned(), |kind| format!("--{kind} {target}"));
-        let mut name = format!("test --package {package} {selection} {}", group.module).trim_end().to_owned();
-        if let Place::In(part) = group.place {
-            name = format!("the part {part}: {name}");
         }
-        let is_slow = self.metadata("slow").any(|slow| slow == target || slow == group.module.trim_end_matches(':'));
-        let starts_a_node = (package.as_str(), target.as_str()) == ON_A_NODE;
-        Test { name, command, place: group.place, timing, starts_a_node, is_slow }
+        Test {
+            name: format!("test --package={} {} {}", package.name, self.of.flag(), group.module).trim_end().to_owned(),
+            command,
+            tier: group.tier,
+            runs_alone: group.is_ignored && group.tier != Tier::Ci,
+            starts_a_node: (package.name.as_str(), target) == ON_A_NODE,
+            is_slow: self.metadata("slow").any(|slow| slow == target || slow == group.module.trim_end_matches(':')),
+        }
     }
 }

@@ -7,18 +7,6 @@ use clap::ValueEnum;
 use crate::TaskResult;
 use crate::program::{cargo, succeed};
 
-/// The scenarios of policies that take seconds. Policies, histories and notices have no unit tests besides such scenarios, because
-/// each of their rules spans several domains.
-pub(super) const SHORT_SCENARIOS: [&str; 7] = [
-    "releases::checks::",
-    "releases::gates::",
-    "releases::gateways::",
-    "releases::history::",
-    "releases::notification::",
-    "releases::rollouts::",
-    "releases::watches::",
-];
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Domain {
     Application,
@@ -34,6 +22,9 @@ pub(super) enum Domain {
     Promotion,
     Upgrade,
 }
+
+/// Parts of the names of the ignored tests that write files or take many minutes.
+const LEFT_OUT: [&str; 4] = ["ablation::update", "released::record", "search::long::", "_in_many_"];
 
 /// Stands for the tests in `konfidence-sdk/tests`, in place of the name of a part.
 const WHOLE: &str = "";
@@ -69,9 +60,9 @@ impl Domain {
                 part => (format!("--package=konfidence-sdk-{part}"), "--lib"),
             };
             succeed(
-                cargo(root, &["test", profile, &package, "--all-features", target, "--"])
-                    .args(*names)
-                    .env("CARGO_INCREMENTAL", "1"),
+                cargo(root, &["test", profile, &package, "--all-features", target, "--", "--include-ignored"])
+                    .args(LEFT_OUT.map(|name| format!("--skip={name}")))
+                    .args(*names),
             )
         })
     }

@@ -1,13 +1,13 @@
 //! The table of the parts that guard each folder, and the parts that a change touches.
 //!
-//! A file belongs to the row with the longest path that contains it. The ordinary tests guard every folder, so a row
+//! A file belongs to the row with the longest path that contains it. `cargo test` and CI guard every folder, so a row
 //! lists only the further parts, and may list none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::parts::Part;
-use super::places::{PLACES, Place};
+use super::parts::{Part, Piece};
+use super::tiers::{TIERS, Tier};
 use crate::{TaskError, TaskResult, files, program, workspace};
 
 /// A folder or a file, and the parts that have to pass after it has changed.
@@ -105,7 +105,7 @@ const GUARDS: &[Row] = {
 
         ("tests", &[]),
         ("tests/apiserver", &[Apiserver, Servers, Pods]),
-        ("tests/bench", &[]),
+        ("tests/bench", &[Benchmarks]),
         ("tests/browser", &[Console]),
         ("tests/differential", &[Apiserver]),
         ("tests/e2e", &[Servers]),
@@ -138,6 +138,7 @@ const GUARDS: &[Row] = {
         ("xtask/image/git.lock", &[Git]),
         ("xtask/image/src/release", &[]),
         ("xtask/launcher", &[]),
+        ("xtask/workspace-hack", &[]),
         ("xtask/src/packages.rs", &[Packages]),
     ]
 };
@@ -200,8 +201,8 @@ fn faults_of_package(name: &str, folder: &Path) -> Vec<String> {
         return vec![format!("the package in {} needs a row", folder.display())];
     }
     let mut faults = Vec::new();
-    for tests in PLACES.iter().filter(|tests| tests.package == name) {
-        if let Place::In(part) = tests.place
+    for tests in TIERS.iter().filter(|tests| tests.package == name) {
+        if let Tier::In(Piece { part, .. }) = tests.tier
             && rows.iter().all(|(_, parts)| !parts.contains(&part))
         {
             faults.push(format!("{} has tests of the part {part}, so a row of it has to name that", folder.display()));

@@ -1,58 +1,55 @@
 //! All checks and tests in one command.
 //!
 //! ```text
-//!   tools -> quick checks -> build of the tests -+-> tests, several at a time -> real pods -+-> further parts
-//!                                                +-> the SDK's tests, doctests             -+
-//!                                                +-> lints, rustdoc                        -+
+//!   checks of files -> cargo test -> build -> generated files -+-> tests with servers -> real pods -+-> further parts
+//!                                                              +-> doctests, lints, rustdoc        -+
 //! ```
 //!
-//! Most tests wait for servers and leases, so they run side by side. The compiler and the SDK's tests use the
-//! processors meanwhile, at a low priority if pods run beside them. A failure ends the command after its stage.
+//! The tests with servers mostly wait, so they run side by side, and the compiler uses the processors meanwhile. A failure
+//! ends the command after its stage.
 //!
-//! Every run has the *ordinary* tests, and the others are in [parts]. [`places`] says which test is where, and [`guards`]
-//! which parts a change of a folder needs.
+//! [`tiers`] says when each test runs, [`parts`] lists the further parts, and [`guards`] says which of those a change of a
+//! folder needs.
 
 mod binaries;
+mod checks;
 mod domain;
 mod guards;
+mod layout;
 mod parts;
-mod places;
 mod report;
+mod tiers;
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
 use std::path::Path;
-use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use clap::{Args, ValueEnum};
 use real_apiserver::tools;
 
-use crate::program;
-use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, openapi, packages, rbac, statements};
-use binaries::{Test, Timing};
-use domain::{Domain, SHORT_SCENARIOS};
-use parts::Part;
+use crate::{TaskError, TaskResult, compat, program};
+use binaries::Test;
+use domain::Domain;
 pub(crate) use parts::faults;
-use places::Place;
+use parts::{Part, Piece, Profile};
 use report::Report;
-
-const CLIPPY: &str = "clippy --workspace --all-targets --all-features -- --deny warnings";
+use tiers::{ON_PODS_IN_CI, Tier};
 
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "they are the flags of a command")]
 pub(crate) struct Arguments {
     /// Run nothing but the tests of this domain's rules
-    #[arg(conflicts_with_all = ["changed", "cluster", "full", "pods", "quick", "only"])]
+    #[arg(conflicts_with_all = ["changed", "cluster", "full", "pods", "quick", "only", "list"])]
     domain: Option<Domain>,
     /// Also run the parts that guard what has changed since this commit, with uncommitted and untracked files
     #[arg(long, value_name = "REV")]
     changed: Option<String>,
-    /// Run nothing, and print the parts that --changed selects
-    #[arg(long, requires = "changed")]
+    /// Run nothing, and print the parts that the other flags select
+    #[arg(long)]
     list: bool,
-    /// Also run the parts `pods`, which needs root, and `features`; this is what CI runs
+    /// Also run one release on real pods, which needs root; this is what CI runs
     #[arg(long)]
     pods: bool,
     /// Also run the part `cluster`, which needs root
@@ -61,26 +58,28 @@ pub(crate) struct Arguments {
     /// Also run all parts that --only lists
     #[arg(long)]
     full: bool,
-    /// Run only the checks of files, the lints and the unit tests of the libraries
+    /// Run only the checks of files, `cargo test`, clippy and the unit tests of the other libraries
     #[arg(long, conflicts_with_all = ["changed", "cluster", "full", "pods", "only"])]
     quick: bool,
-    /// Run nothing but these parts
-    #[arg(long, value_name = "PART", value_delimiter = ',', conflicts_with_all = ["changed", "cluster", "full", "pods"])]
-    only: Vec<Part>,
+    /// Leave out `cargo test`, because it has just passed
+    #[arg(long)]
+    after_cargo_test: bool,
+    /// Run nothing but these parts, or these pieces of a part
+    #[arg(long, value_name = "PART", value_delimiter = ',', value_parser = parts::parser())]
+    #[arg(conflicts_with_all = ["changed", "cluster", "full", "pods"])]
+    only: Vec<BTreeSet<Piece>>,
 }
 
 impl Arguments {
-    /// Returns the parts that the flags name.
-    fn parts(&self) -> BTreeSet<Part> {
-        let mut parts: BTreeSet<_> = self.only.iter().copied().collect();
-        if self.pods {
-            parts.extend([Part::Pods, Part::Features]);
-        }
+    /// Returns the pieces that the flags name.
+    fn pieces(&self) -> BTreeSet<Piece> {
+        let mut parts = Vec::new();
         parts.extend(self.cluster.then_some(Part::Cluster));
         if self.full {
             parts.extend(Part::value_variants());
         }
-        parts
+        let named = self.only.iter().flatten().copied().chain(self.pods.then_some(ON_PODS_IN_CI));
+        parts.into_iter().flat_map(Part::pieces).chain(named).collect()
     }
 }
 
@@ -89,16 +88,20 @@ pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
     if let Some(domain) = arguments.domain {
         return domain.run(root);
     }
-    let mut parts = arguments.parts();
+    let mut pieces = arguments.pieces();
+    if arguments.list {
+        for piece in &pieces {
+            println!("{piece}");
+        }
+    }
     if let Some(revision) = &arguments.changed {
-        parts.extend(select_changed(root, revision)?);
+        pieces.extend(select_changed(root, revision)?.into_iter().flat_map(Part::pieces));
     }
     if arguments.list {
         return Ok(());
     }
     let report = Report::new();
-    let done =
-        if arguments.quick { quick(root, &report) } else { stages(root, &report, arguments.only.is_empty(), &parts) };
+    let done = run_tiers(root, &report, arguments, pieces);
     report.print();
     done
 }
@@ -107,7 +110,7 @@ pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
 fn select_changed(root: &Path, revision: &str) -> TaskResult<Vec<Part>> {
     let touched = guards::touched_since(root, revision)?;
     if touched.is_empty() {
-        println!("the ordinary tests guard all changes since {revision}");
+        println!("no further part guards the changes since {revision}");
     }
     for (part, folders) in &touched {
         println!("{:14}{}", part.to_string(), folders.iter().copied().collect::<Vec<_>>().join(", "));
@@ -115,178 +118,105 @@ fn select_changed(root: &Path, revision: &str) -> TaskResult<Vec<Part>> {
     Ok(touched.into_keys().collect())
 }
 
-/// Runs the checks that need no compiler.
-fn check_files(root: &Path, report: &Report) -> TaskResult {
-    let cargo = |line: &str| program::cargo(root, &line.split(' ').collect::<Vec<_>>());
-    report.step("layers", || layering::check(root));
-    report.step("statements", || statements::check(root));
-    report.step("guards of the folders", || guards::check(root));
-    report.step("book", || book::build(root, true));
-    report.step("crds", || crds::run(root, true));
-    report.step("openapi", || openapi::run(root, true));
-    report.step("rbac", || rbac::run(root, true));
-    report.step("manifests", || manifests::run(root, true));
-    report.step("packages", || packages::run(root, true));
-    report.step("compatibility of schemas", || compat::check_schemas(root));
-    if has_component(root, "fmt", "rustfmt")? {
-        report.command("format", &mut cargo("fmt --all --check"));
+fn run_tiers(root: &Path, report: &Report, arguments: &Arguments, mut pieces: BTreeSet<Piece>) -> TaskResult {
+    if !arguments.quick {
+        report.step("tools", fetch);
     }
-    if program::has("shellcheck", "the lints of the scripts")? {
-        let scripts =
-            "shellcheck install.sh tests/bench/*.sh tests/hosts/*.sh tests/node/files/bin/* tests/node/*/*.sh";
-        report.command("shellcheck", program::command("sh", root).args(["-c", scripts]));
+    if arguments.only.is_empty() {
+        checks::of_files(root, report)?;
+        if !arguments.after_cargo_test {
+            report.step("cargo test", || program::succeed(&mut program::cargo(root, &["test"])));
+            report.verdict()?;
+        }
+        if arguments.quick {
+            return quick(root, report);
+        }
+        let pods = pieces.take(&ON_PODS_IN_CI);
+        second_tier(root, report, pods)?;
     }
-    if program::has("actionlint", "the lints of the workflows")? {
-        report.command(
-            "actionlint",
-            program::command("actionlint", root)
-                .args(["release", "test"].map(|name| format!(".github/workflows/{name}.yml"))),
-        );
+    // The further parts run on the pinned release, because some compare with it or need what it has added.
+    if pieces.iter().any(|piece| piece.part.needs_a_server()) {
+        report.step("the pinned API server", fetch_with_pinned_server);
+        report.verdict()?;
+    }
+    for piece in pieces {
+        let tests = report
+            .step(&format!("build for {piece}"), || binaries::build(root, piece.part.profile(), &[Tier::In(piece)]));
+        if let Some(tests) = tests {
+            run_piece(root, report, piece, tests);
+        }
     }
     report.verdict()
 }
 
 fn quick(root: &Path, report: &Report) -> TaskResult {
-    let cargo = |line: &str| program::cargo(root, &line.split(' ').collect::<Vec<_>>());
-    check_files(root, report)?;
-    if has_component(root, "clippy", "clippy")? {
-        report.command("clippy", &mut cargo(CLIPPY));
-    }
-    let mut tests =
-        cargo("test --workspace --exclude konfidence-sdk-sim --all-features --lib -- --show-output --skip=sim::");
-    report.command("unit tests", tests.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST"));
-    report
-        .command("scenarios of releases", cargo("test --workspace --all-features --test=sdk --").args(SHORT_SCENARIOS));
-    report.verdict()
-}
-
-/// Runs `parts`, and with `has_ordinary` first the checks and the ordinary tests.
-fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Part>) -> TaskResult {
-    report.step("tools", if parts.iter().copied().any(places::has_tests) { fetch_with_pinned_server } else { fetch });
-    let mut places: Vec<_> = parts.iter().copied().filter(|part| places::has_tests(*part)).map(Place::In).collect();
-    if has_ordinary {
-        check_files(root, report)?;
-        places.push(Place::Ordinary);
-    }
-    let mut tests = Vec::new();
-    if !places.is_empty() {
-        tests = report.step("build of the tests", || binaries::build(root, &places)).unwrap_or_default();
-    }
+    let tests = report.step("build of the tests", || binaries::build_of_libraries(root));
     report.verdict()?;
-
-    let (mut alone, tests): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.timing == Timing::Alone);
-    let (untimed, timed): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.timing == Timing::Untimed);
-    let (beside_lints, last): (Vec<Part>, Vec<Part>) = parts.iter().partition(|part| part.runs_beside_lints());
-    // Beside other programs, a low priority would leave these steps no time at all. So they yield only to pods.
-    let niceness = if beside_lints.is_empty() { 0 } else { 19 };
-    let mut run_parts = |parts: &[Part]| {
-        // Parts take long, so they do not begin once an ordinary test has failed.
-        if has_ordinary && report.verdict().is_err() {
-            return;
-        }
-        for part in parts {
-            let own: Vec<_> = alone.extract_if(.., |test| test.place == Place::In(*part)).collect();
-            if !own.is_empty() || part.has_commands() {
-                report.step(&format!("the part {part}"), || part.run(root, own));
-            }
-        }
-    };
-    thread::scope(|scope| {
-        scope.spawn(|| {
-            for test in &untimed {
-                report.command(&test.name, &mut nice(niceness, &test.command));
-            }
-            // Once they are built they need no cargo, so they run beside the last lints, which keep one processor busy.
-            if has_ordinary {
-                let doctests =
-                    program::cargo(root, &["test", "--workspace", "--all-features", "--doc", "--no-fail-fast"]);
-                report.command("doctests", &mut nice(niceness, &doctests));
-            }
-        });
-        scope.spawn(|| {
-            side_by_side(report, timed, || {
-                if has_ordinary {
-                    report.step("compatibility of programs", || compat::check_programs(root));
-                }
-            });
-            run_parts(&beside_lints);
-        });
-        if has_ordinary { compile(root, report, niceness) } else { Ok(()) }
-    })?;
-    run_parts(&last);
+    checks::of_generated_files(root, report)?;
+    checks::clippy(root, report, 0)?;
+    side_by_side(report, tests.unwrap_or_default(), || ());
     report.verdict()
 }
 
-/// Runs the tests that wait for servers, and `beside` meanwhile.
-fn side_by_side(report: &Report, tests: Vec<Test>, beside: impl FnOnce()) {
-    let queue = Mutex::new(tests.into_iter());
-    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work = || {
-        while let Some(mut test) = next() {
-            report.command(&test.name, &mut test.command);
-        }
-    };
+/// Runs what CI adds to `cargo test`. The release on pods mostly waits and needs no cargo, so it runs beside the lints.
+fn second_tier(root: &Path, report: &Report, pods: Option<Piece>) -> TaskResult {
+    let tiers: Vec<_> = pods.map(Tier::In).into_iter().chain([Tier::Ci]).collect();
+    let tests = report.step("build of the tests", || binaries::build(root, Profile::Test, &tiers));
+    report.verdict()?;
+    checks::of_generated_files(root, report)?;
+
+    let (tests, on_pods): (Vec<_>, _) = tests.into_iter().flatten().partition(|test| test.tier == Tier::Ci);
+    // Beside other programs, a low priority would leave the compiler no time at all. So it yields only to pods.
+    let niceness = if pods.is_some() { 19 } else { 0 };
     thread::scope(|scope| {
-        let processors = thread::available_parallelism().map_or(2, NonZero::get);
-        for _ in 0..if real_apiserver::users_cluster().is_some() { 1 } else { processors.clamp(2, 6) } {
-            scope.spawn(work);
-        }
-        beside();
-        // Tests on a user's cluster would see each other's objects.
-        if real_apiserver::users_cluster().is_none() {
-            work();
-        }
+        scope.spawn(|| {
+            side_by_side(report, tests, || {
+                report.step("compatibility of programs", || compat::check_programs(root));
+            });
+            if let Some(pods) = pods
+                && report.verdict().is_ok()
+            {
+                run_piece(root, report, pods, on_pods);
+            }
+        });
+        checks::with_the_compiler(root, report, niceness)
+    })?;
+    report.verdict()
+}
+
+/// Runs the tests of a piece that may overlap, then those that need the machine for themselves, and then its commands.
+fn run_piece(root: &Path, report: &Report, piece: Piece, tests: Vec<Test>) {
+    let (alone, others): (Vec<_>, _) = tests.into_iter().partition(|test| test.runs_alone);
+    report.step(&format!("the part {piece}"), || {
+        let have_passed = side_by_side(report, others, || ());
+        piece.run(root, alone)?;
+        if have_passed { Ok(()) } else { Err(TaskError::new(format!("tests of the part {piece} have failed"))) }
     });
 }
 
-/// Runs the steps that need the compiler.
-fn compile(root: &Path, report: &Report, niceness: u8) -> TaskResult {
-    let cargo = |line: &str| nice(niceness, &program::cargo(root, &line.split(' ').collect::<Vec<_>>()));
-    let mut rustdoc = api::document(root)?;
-    if has_component(root, "clippy", "clippy")? {
-        report.command("clippy", &mut cargo(CLIPPY));
-        reuse_clippys_work(&mut rustdoc);
-        // The SDK as a third party builds it: without the features that all other steps enable.
-        let with_defaults = "clippy --package embedded-tool --features=konfidence-sdk/default -- --deny warnings";
-        report.command("clippy with default features", &mut cargo(with_defaults));
+/// Runs `tests`, a few at a time, and `beside` meanwhile. Returns whether all tests have passed.
+fn side_by_side(report: &Report, tests: Vec<Test>, beside: impl FnOnce()) -> bool {
+    let queue = Mutex::new(tests.into_iter());
+    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let work = || {
+        let mut have_passed = true;
+        while let Some(mut test) = next() {
+            have_passed &= report.command(&test.name, &mut test.command);
+        }
+        have_passed
+    };
+    // Tests on a user's cluster would see each other's objects.
+    if real_apiserver::users_cluster().is_some() {
+        beside();
+        return work();
     }
-    if report.command("rustdoc", &mut nice(niceness, &rustdoc)) {
-        report.step("listing of the public API", || api::list(root, true));
-        report.step("compatibility of libraries", || compat::check_rust(root));
-    }
-    Ok(())
-}
-
-/// Sets what `cargo clippy` sets for [`CLIPPY`]. Otherwise cargo would check each library of the workspace again for rustdoc.
-///
-/// If a later clippy passes its arguments in another way, only that saving is lost.
-fn reuse_clippys_work(cargo: &mut Command) {
-    let driver = Path::new(env!("CARGO")).with_file_name("clippy-driver");
-    if driver.exists() {
-        cargo.env("RUSTC_WORKSPACE_WRAPPER", driver);
-        cargo.env("CLIPPY_ARGS", "--deny__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__");
-    }
-}
-
-fn nice(niceness: u8, command: &Command) -> Command {
-    let mut nice = Command::new("nice");
-    nice.args(["-n", &niceness.to_string()]).arg(command.get_program()).args(command.get_args());
-    nice.current_dir(command.get_current_dir().unwrap_or(Path::new(".")));
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => nice.env(name, value),
-            None => nice.env_remove(name),
-        };
-    }
-    nice
-}
-
-/// Returns whether a subcommand of cargo is installed, and otherwise reports a skip.
-fn has_component(root: &Path, subcommand: &str, component: &str) -> TaskResult<bool> {
-    if program::output(&mut program::cargo(root, &[subcommand, "--version"])).is_ok() {
-        return Ok(true);
-    }
-    program::skip(&format!("cargo {subcommand}: run `rustup component add {component}`")).map(|()| false)
+    thread::scope(|scope| {
+        let processors = thread::available_parallelism().map_or(2, NonZero::get);
+        let workers: Vec<_> = (0..processors.clamp(2, 6)).map(|_| scope.spawn(work)).collect();
+        beside();
+        let have_passed = work();
+        workers.into_iter().all(|worker| worker.join().unwrap_or(false)) && have_passed
+    })
 }
 
 /// Fetches the pinned tools and a real API server before the tests, so that no test waits minutes for them.
@@ -301,10 +231,20 @@ pub(crate) fn fetch() -> TaskResult {
     Ok(())
 }
 
-/// Fetches the same, but first builds the pinned API server if there is Go. Some of the further parts need that release.
+/// Fetches the same, but first builds the pinned API server if there is Go.
 pub(crate) fn fetch_with_pinned_server() -> TaskResult {
     if real_apiserver::has_go() {
         real_apiserver::build_pinned().map_err(|error| TaskError::new(error.to_string()))?;
     }
     fetch()
+}
+
+/// Fetches and builds the programs of all further parts, so that the jobs of a workflow can share one cache.
+pub(crate) fn fetch_for_all_parts() -> TaskResult {
+    let failed = |error: real_apiserver::Error| TaskError::new(error.to_string());
+    fetch_with_pinned_server()?;
+    real_node::programs::fetch()?;
+    real_apiserver::argocd::build().map_err(failed)?;
+    real_apiserver::envoy::build().map_err(failed)?;
+    tools::gitea().map(drop).map_err(failed)
 }

@@ -1,16 +1,21 @@
-//! The parts of the tests that take too long or need too much for every run. Each can run alone.
+//! The further parts: the tests that take too long or need too much for CI. A workflow runs them each night.
 //!
-//! A part consists of the tests that [the table](super::places) gives it, and of the commands in this file.
+//! A part consists of the tests that [the table](super::tiers) gives it, and of the commands in this file. A part that would
+//! take more than an hour has several pieces, each of which can run alone.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 use std::{env, fmt, fs};
 
 use clap::ValueEnum;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use real_apiserver::tools;
 
 use super::binaries::Test;
-use super::{fetch_with_pinned_server, has_component};
+use super::checks::has_component;
+use super::fetch_with_pinned_server;
+use super::tiers::{TIERS, Tier};
 use crate::program::{self, succeed};
 use crate::{TaskError, TaskResult, files, packages};
 
@@ -24,8 +29,10 @@ pub(crate) enum Part {
     Pods,
     /// The guide and the faults of deployments, on a real node with Flux
     Cluster,
-    /// The lints of the SDK without its default features, and with those of the installed command
+    /// The lints of the SDK with its default features, without them, and with those of the installed command
     Features,
+    /// The unit tests of the benchmarks
+    Benchmarks,
     /// The comparison of the embedded API server with a real one, and its limits
     Apiserver,
     /// The end-to-end cases on their second and third server
@@ -85,27 +92,76 @@ impl fmt::Display for Part {
     }
 }
 
+/// How the tests of a part are compiled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Profile {
+    /// As for `cargo test`, with which they share the libraries.
+    Test,
+    /// With optimizations, because they compute for much longer than they compile.
+    Search,
+}
+
+/// What one job of the nightly workflow runs: a whole part, or one of its pieces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Piece {
+    pub(super) part: Part,
+    /// `None` for a part that is not split.
+    name: Option<&'static str>,
+}
+
+/// Writes the name that `--only` takes, such as `console` or `git/hosts`.
+impl fmt::Display for Piece {
+    fn fmt(&self, formatter: &mut fmt::Formatter) -> fmt::Result {
+        write!(formatter, "{}", self.part)?;
+        self.name.map_or(Ok(()), |name| write!(formatter, "/{name}"))
+    }
+}
+
+type Commands = fn(&Path) -> TaskResult;
+
+/// What pieces run in addition to their tests.
+const COMMANDS: [(Piece, Commands); 4] = [
+    (Part::Features.whole(), lint_features),
+    (Part::Searches.piece("promotion"), search),
+    (Part::Faults.whole(), faults),
+    (Part::Packages.whole(), packages::install),
+];
+
+/// Returns the parser of `--only`, for which the name of a part stands for all its pieces.
+pub(super) fn parser() -> impl TypedValueParser<Value = BTreeSet<Piece>> {
+    let pieces = || Part::value_variants().iter().flat_map(|part| part.pieces());
+    let of_parts = Part::value_variants().iter().filter_map(Part::to_possible_value);
+    let of_pieces =
+        pieces().filter(|piece| piece.name.is_some()).map(|piece| PossibleValue::new(&*piece.to_string().leak()));
+    PossibleValuesParser::new(of_parts.chain(of_pieces))
+        .map(move |name| pieces().filter(|piece| piece.to_string() == name || piece.part.to_string() == name).collect())
+}
+
 impl Part {
-    /// Returns whether it mostly waits for pods and needs no cargo, which would wait for the lints.
-    pub(super) fn runs_beside_lints(self) -> bool {
-        matches!(self, Self::Pods | Self::Cluster)
+    pub(super) const fn whole(self) -> Piece {
+        Piece { part: self, name: None }
     }
 
-    /// Returns whether it has more to run than tests of the table.
-    pub(super) fn has_commands(self) -> bool {
-        self.commands().is_some()
+    pub(super) const fn piece(self, name: &'static str) -> Piece {
+        Piece { part: self, name: Some(name) }
     }
 
-    fn commands(self) -> Option<fn(&Path) -> TaskResult> {
-        match self {
-            Self::Features => Some(lint_features),
-            Self::Searches => Some(search),
-            Self::Faults => Some(faults),
-            Self::Packages => Some(packages::install),
-            _ => None,
-        }
+    /// Returns the pieces that have tests or commands.
+    pub(super) fn pieces(self) -> BTreeSet<Piece> {
+        let with_tests = TIERS.iter().filter_map(|row| if let Tier::In(piece) = row.tier { Some(piece) } else { None });
+        with_tests.chain(COMMANDS.map(|(piece, _)| piece)).filter(|piece| piece.part == self).collect()
     }
 
+    pub(super) fn profile(self) -> Profile {
+        if matches!(self, Self::Searches | Self::Simulations) { Profile::Search } else { Profile::Test }
+    }
+
+    pub(super) fn needs_a_server(self) -> bool {
+        !matches!(self, Self::Features | Self::Benchmarks | Self::Searches | Self::Simulations | Self::Packages)
+    }
+}
+
+impl Piece {
     /// Runs `tests`, which are those of its tests that run alone, and then its commands.
     pub(super) fn run(self, root: &Path, tests: Vec<Test>) -> TaskResult {
         let git = files::scratch()?;
@@ -113,25 +169,25 @@ impl Part {
             if test.starts_a_node {
                 // Otherwise the test would fetch them, and show no progress meanwhile.
                 real_node::programs::fetch()?;
-                if self == Self::Image {
+                if self.part == Part::Image {
                     build_image(root)?;
                     test.command
                         .env("KONFIDENCE_RELEASED_CONTROLLERS", released_controllers(root, RELEASE_WITH_TEMPLATES)?);
                 }
-                if self == Self::Git {
+                if self.part == Part::Git {
                     succeed(
                         program::command(program::own_path()?, root).args(["image", "--git-files"]).arg(git.path()),
                     )?;
                     test.command.env("KONFIDENCE_GIT_FILES", git.path());
                 }
-                if self == Self::Install && env::var_os("KONFIDENCE_BASELINE").is_none() {
+                if self.part == Part::Install && env::var_os("KONFIDENCE_BASELINE").is_none() {
                     let controllers = released_controllers(root, RELEASE_WITH_APPLICATIONS)?;
                     test.command.env("KONFIDENCE_BASELINE", controllers.with_file_name(""));
                 }
             }
             succeed(&mut test.command)?;
         }
-        self.commands().map_or(Ok(()), |commands| commands(root))
+        COMMANDS.iter().filter(|(piece, _)| *piece == self).try_for_each(|(_, commands)| commands(root))
     }
 }
 
@@ -163,17 +219,19 @@ fn released_controllers(root: &Path, release: &str) -> TaskResult<std::path::Pat
     Ok(controllers)
 }
 
-/// Lints the SDK with the sets of features that the ordinary lints leave out.
+/// Lints the SDK with the sets of features that CI's lints leave out.
 fn lint_features(root: &Path) -> TaskResult {
     if !has_component(root, "clippy", "clippy")? {
         return Ok(());
     }
+    // The SDK as a third party builds it: without the features that all other steps enable.
+    let with_defaults = ["--package=embedded-tool", "--features=konfidence-sdk/default"].as_slice();
     // `cargo install` builds the SDK for the command with the stand-ins, but without the features for tests.
     let installed =
         ["--package=embedded-tool", "--features=konfidence-sdk/default,konfidence-sdk/stand-ins"].as_slice();
     let bare = ["--package=konfidence-sdk", "--no-default-features", "--features=k8s-openapi/v1_36"].as_slice();
     let impact_alone = ["--package=konfidence-cli", "--no-default-features"].as_slice();
-    for selection in [installed, bare, impact_alone] {
+    for selection in [with_defaults, installed, bare, impact_alone] {
         succeed(program::cargo(root, &["clippy"]).args(selection).args(["--", "--deny", "warnings"]))?;
     }
     Ok(())
@@ -187,9 +245,7 @@ fn search(root: &Path) -> TaskResult {
     let run = |program: &str, arguments: &[&str]| succeed(Command::new(built.join(program)).args(arguments));
     run("worlds", &["--steps", "1000000"])?;
     run("worlds", &["--domain", "upgrade", "--steps", "500000"])?;
-    run("exhaustive", &[])?;
-    let git = ["test", "--profile=search", "--package=konfidence-sdk", "--features=sim", "--test=git", "--"];
-    succeed(program::cargo(root, &git).args(["--ignored", "--nocapture", "--test-threads=1", "search::long::"]))
+    run("exhaustive", &[])
 }
 
 /// Runs the fault tests at their full sizes.
@@ -200,4 +256,29 @@ pub(crate) fn faults(root: &Path) -> TaskResult {
     let mut chain =
         program::cargo(root, &["test", "--workspace", "--all-features", "--test=cli", "--test=controllers"]);
     succeed(chain.args(["--", "crash::", "whole_chain"]).env("KONFIDENCE_FAULTS", "full"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+
+    use super::*;
+
+    #[test]
+    fn every_part_runs_something_and_is_whole_or_has_named_pieces() {
+        for part in Part::value_variants() {
+            let pieces = part.pieces();
+            assert!(!pieces.is_empty(), "{part}");
+            assert_eq!(pieces.contains(&part.whole()), pieces.len() == 1, "{part}");
+        }
+    }
+
+    #[test]
+    fn the_name_of_a_part_selects_all_its_pieces() {
+        let select = |name: &str| parser().parse_ref(&clap::Command::new("test"), None, OsStr::new(name)).ok();
+        assert_eq!(select("git"), Some(Part::Git.pieces()));
+        assert_eq!(select("git/hosts"), Some([Part::Git.piece("hosts")].into()));
+        assert_eq!(select("cluster"), Some([Part::Cluster.whole()].into()));
+        assert_eq!(select("git/oven"), None);
+    }
 }

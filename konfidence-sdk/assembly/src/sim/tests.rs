@@ -14,6 +14,7 @@ fn survey(steps: u64) -> Statistics<UserAction> {
 
 /// I1, I2, I3, I4, I5, I6, I7, I8, I9, I10
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn the_invariants_hold_in_random_worlds() {
     let statistics = survey(40_000);
     assert_eq!(statistics.actions.len(), Templates::scenario(0).actions.len(), "{statistics}");
@@ -27,6 +28,7 @@ fn the_invariants_hold_in_many_random_worlds() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn a_missing_rule_violates_its_invariant() {
     let rules = [
         (Ablation::VersionIsTheClock, "I1"),

@@ -108,6 +108,7 @@ impl Plug for Agent {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn the_invariants_of_routing_hold_under_cut_links() {
     let report = Survey::of(30_000, 0).run(scenario);
     assert!(report.counterexample.is_none(), "{}", report.counterexample.unwrap());
@@ -115,6 +116,7 @@ fn the_invariants_of_routing_hold_under_cut_links() {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn l10_l18_l19_a_flip_survives_a_cut_between_any_two_requests() {
     let act = |action| SimStep::Act { action, key: 0, pick: 0 };
     let deliveries = (0..10).map(|kind| SimStep::Deliver { controller: 0, kind, queued: true });

@@ -43,6 +43,7 @@ fn assert_prevents(rule: Ablation, statement: &str, steps: &[Step]) {
 
 /// I1, I2, I3, I4, I5, I6, I7, I8, I9, I10, I11, I12
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn the_invariants_hold_in_random_worlds() {
     let report = Survey::of(150_000, 0).run(Routes::scenario);
     assert!(report.counterexample.is_none(), "{}", report.counterexample.unwrap());
@@ -51,12 +52,14 @@ fn the_invariants_hold_in_random_worlds() {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn r17_without_the_live_stage_an_outdated_vector_is_routed() {
     let steps = [vec![PROMOTE, run(0, NEVER), FOREIGN, PROMOTE], on_stale_caches()].concat();
     assert_prevents(Ablation::TrustsCachedStage, "I4", &steps);
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn r57_without_the_live_route_a_routed_vector_is_retired() {
     let mut steps = vec![PROMOTE, run(0, NEVER), FOREIGN, run(0, NEVER), FOREIGN, run(0, NEVER)];
     steps.extend([SimStep::Wait { seconds: 60 }, SimStep::Act { action: RoutingAction::Redirect, key: 0, pick: 0 }]);
@@ -64,6 +67,7 @@ fn r57_without_the_live_route_a_routed_vector_is_retired() {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn r58_without_the_fence_a_paused_leader_flips_to_nothing() {
     let mut steps = vec![PROMOTE, run(0, NEVER), FOREIGN, run(0, ROUTE)];
     steps.extend((0..4).flat_map(|_| [PROMOTE, run(1, NEVER)]));

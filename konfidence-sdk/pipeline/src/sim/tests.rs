@@ -31,11 +31,13 @@ fn survey<P: Plug>(steps: u64, length: usize, scenario: fn(u64) -> Scenario<P>) 
 
 /// I1, I2, I3, I4, I5, I6, I7, I8, I10, I13, I17
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn the_invariants_of_servings_hold_in_random_worlds() {
     survey(40_000, 800, Stages::scenario);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn i11_i18_the_invariants_of_rendering_hold_in_random_worlds() {
     survey(15_000, 500, Rendering::scenario);
 }
@@ -108,6 +110,7 @@ fn assert_prevents(rule: Ablation, statement: &str, steps: fn(&mut Trace) -> Res
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn each_rule_of_the_upstream_gate_is_needed() {
     assert_prevents(Ablation::DegradedQualifies, "I3", |it| it.soak()?.act(Script, 0)?.rest()?.promote()?.rest());
     assert_prevents(Ablation::PausesCount, "I3", |it| it.act(Script, 2)?.rest()?.soak()?.promote()?.rest());
@@ -116,6 +119,7 @@ fn each_rule_of_the_upstream_gate_is_needed() {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn k119_each_live_read_is_needed() {
     assert_prevents(Ablation::TrustsOpenEntry, "I3", |it| {
         it.soak()?.act(Script, 0)?.step(&SimStep::Tick { pick: 0 }, 3)?.promote()?.alone(PROD, SERVING)
@@ -145,6 +149,7 @@ fn k53_a_soak_resumes_after_a_slow_read_and_not_before() -> Result<(), Violation
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn each_rule_of_ownership_is_needed() {
     assert_prevents(Ablation::AnyPreparationIsOwn, "I4", |it| it.act(Request, 0)?.rest());
     assert_prevents(Ablation::AnyApplicationIsOwn, "I10", |it| {

@@ -10,6 +10,7 @@ use crate::landscape::{ProjectAction, Projects};
 use crate::{IncomingWrite, Scenario, ServerBug, SimStep, Survey, World};
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn r60_r61_r62_r63_hold_in_random_worlds() {
     let report = Survey::of(120_000, 0).run(Projects::scenario);
     assert!(report.counterexample.is_none(), "{}", report.counterexample.unwrap());

@@ -10,6 +10,7 @@ use crate::kernel::run::drive;
 use crate::{Scenario, World, replay};
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn random_worlds_reach_every_phase_and_every_kind_of_write() {
     let (mut phases, mut shapes) = (BTreeSet::new(), BTreeSet::new());
     for seed in 0..150 {
@@ -51,6 +52,7 @@ fn random_worlds_reach_every_phase_and_every_kind_of_write() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn the_same_seed_gives_the_same_world() {
     let of = |seed| {
         let mut world = World::new(&Scenario::random(seed));

@@ -13,6 +13,7 @@ fn timed_out(event: &HistoryEntry) -> bool {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn a_long_trace_shrinks_to_the_steps_that_it_needs() {
     let lengths = (0..).filter_map(|seed| {
         let create = || {

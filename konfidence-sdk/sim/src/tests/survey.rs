@@ -17,6 +17,7 @@ fn summary(report: &SurveyReport<UserAction>) -> (u64, String, usize, Option<Str
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn a_survey_reports_the_same_on_any_number_of_threads() {
     let one = summary(&survey(6_000, 40, 1).run(Scenario::random));
     for threads in [2, 5] {
@@ -25,6 +26,7 @@ fn a_survey_reports_the_same_on_any_number_of_threads() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn random_worlds_meet_every_fault_and_every_action() {
     let report = survey(100_000, 0, 2).run(Scenario::random);
     assert!(report.counterexample.is_none(), "{}", report.counterexample.unwrap());

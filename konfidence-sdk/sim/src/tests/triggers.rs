@@ -18,6 +18,7 @@ fn world(seed: u64, ablation: Option<Ablation>) -> Option<Violation> {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn s6_changes_alone_bring_every_world_to_rest() {
     for seed in 0..SOUND {
         assert_eq!(world(seed, None), None, "seed {seed}");
@@ -48,36 +49,43 @@ fn is_needed_after(ablation: Ablation, action: UserAction) {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p6_a_config_wakes_itself() {
     is_needed_after(Ablation::ConfigAffectsNothing, UserAction::Tune);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p6_a_promotion_wakes_its_config() {
     is_needed(Ablation::PromotionAffectsNothing);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p6_a_template_wakes_its_followers() {
     is_needed(Ablation::TemplateAffectsNothing);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p3_a_landscape_wakes_the_configs_that_refer_to_it() {
     is_needed_after(Ablation::LandscapeAffectsNothing, UserAction::ToggleLandscape);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p6_a_stage_wakes_its_followers() {
     is_needed(Ablation::StageAffectsNoFollower);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p6_a_stage_wakes_the_configs_whose_target_it_is() {
     is_needed(Ablation::StageAffectsNoTarget);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn p1_a_namespace_wakes_the_configs_of_its_landscape() {
     is_needed_after(Ablation::NamespaceAffectsNothing, UserAction::Relabel);
 }

@@ -39,6 +39,7 @@ const REACHED: &[&str] = &[
 
 /// I1, I2, I3, I4, I5, I6, I7, I8, I9, I11, I12, U70, U82, U99, U100, U102
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn invariants_hold_in_random_worlds_that_reach_every_rule() {
     let (mut missing, mut statistics) = (BTreeSet::from_iter(REACHED), Statistics::default());
     for seed in 0..WORLDS {
@@ -59,6 +60,7 @@ fn invariants_hold_in_random_worlds_that_reach_every_rule() {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn i10_a_crash_after_any_write_changes_no_result() {
     // Two plans race for their bindings, and a crash may change the winner (U63).
     for scenario in Fleet::scenarios().into_iter().filter(|scenario| scenario.name != "two plans") {

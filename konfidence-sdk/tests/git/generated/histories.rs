@@ -258,6 +258,7 @@ impl History {
 
 /// V8, V13, V14, V15, V17, V20, V21, V22
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn no_bad_release_passes_and_no_good_one_sticks() {
     super::for_each_seed("0..15", |seed| {
         let mut history = History::new((seed % 120) as u8, u8::try_from(seed / 120).unwrap());

@@ -6,7 +6,7 @@
 //! | `world`, `host`, `clusters`, `setup` | the real rules, and what surrounds them |
 //! | `facts`, `judge` | what has really happened, and what that allows |
 //! | `explore` | the search itself, and random sequences |
-//! | `short`, `long` | what every run of the tests has, and what the part `searches` has |
+//! | `short`, `long` | what `cargo test` and CI run, and what the part `searches` has |
 //! | `released` | a project that an earlier release has left behind |
 
 #![expect(clippy::redundant_closure_for_method_calls, reason = "a path to a method of `Running` has one lifetime only")]

@@ -1,4 +1,4 @@
-//! The part of the search that every run of the tests has, and stories that also check what people are told.
+//! The part of the search that `cargo test` and CI run, and stories that also check what people are told.
 
 use konfidence_sdk::project::Request;
 use serde_json::json;
@@ -10,11 +10,13 @@ use super::world::World;
 use super::{explore, ready};
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn every_single_event_is_safe() {
     assert!(explore::every_sequence(&STARTS.each_ref(), &Event::SEARCHED, 1).faults.is_empty());
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn a_few_random_sequences_are_safe() {
     assert!(explore::random_sequences(0..STARTS.len()).faults.is_empty());
 }

@@ -25,6 +25,7 @@ fn serving(policy: &str) -> Landscape {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn l33_a_rollback_ends_the_same_way_if_the_agent_is_killed_after_every_write() {
     for (policy, kills) in [("gates: []", false), ("gates: []", true), ("rollout: {keepPrevious: 1h}", true)] {
         let mut landscape = serving(policy);

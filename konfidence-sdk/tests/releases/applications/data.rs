@@ -50,6 +50,7 @@ fn reported(landscape: &Landscape) -> String {
 
 /// D72, D73, D75, D78, D90, D91
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn no_edit_costs_data_if_the_controllers_are_killed_after_any_write() {
     let edits = [
         ("name: db}", "name: pg}"),

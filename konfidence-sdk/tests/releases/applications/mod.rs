@@ -27,6 +27,7 @@ fn assert_reported(landscape: &Landscape, text: &str) {
 
 /// D23, D27, D31, D33, D34, D35
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn a_release_ends_the_same_way_if_the_controllers_are_killed_after_any_write() {
     let all = ["2 stores", "2 migration-1", "2 migration-2", "2 all", "1 all"];
     for (failing, status, applied, active) in

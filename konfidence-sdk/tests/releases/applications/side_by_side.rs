@@ -43,6 +43,7 @@ fn replicas(landscape: &Landscape, version: u32) -> Value {
 
 /// D55, D57, D58, D62. `Pods` checks after every write that the Service leads to one version.
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn every_way_ends_the_same_if_the_controllers_are_killed_after_every_write() {
     let in_place = format!("layout: {{{SERVICES}}}");
     for (from, to, failing, status, selected) in [

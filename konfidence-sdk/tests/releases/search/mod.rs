@@ -43,6 +43,7 @@ fn assert_needs(policy: Option<&str>, script: &[User], rules: &[Ablation]) {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn g1_g6_g7_g8_a_policy_closes_and_time_passes() {
     let rules = [
         Ablation::ClearsOnCaches,
@@ -54,21 +55,25 @@ fn g1_g6_g7_g8_a_policy_closes_and_time_passes() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn g2_g4_a_policy_appears_and_opens() {
     assert_needs(None, &[User::Apply(CLOSED), User::Apply(OPEN)], &[Ablation::StampsStay]);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn g3_a_policy_appears_and_its_stage_is_created_anew() {
     assert_needs(None, &[User::Apply(CLOSED), User::RecreateStage], &[Ablation::NewStageIsOpen]);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn g7_a_policy_closes_and_opens_again() {
     assert_needs(Some(OPEN), &[User::Apply(CLOSED), User::Apply(OPEN)], &[Ablation::StartsOnTheStampAlone]);
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn g10_a_policy_is_deleted_and_lifted() {
     assert_needs(Some(CLOSED), &[User::DeletePolicy, User::Apply("lifted: true")], &[Ablation::ForgetsMissingPolicies]);
 }

@@ -1,4 +1,6 @@
 //! Promotion through Gitea with the real Argo CD and the real Flux. The steps are the scripts in `tests/node/git`.
+//!
+//! Each test needs a node of its own. Its projects run side by side, because most of their time is waiting.
 
 use std::path::PathBuf;
 use std::{env, thread};
@@ -8,19 +10,7 @@ use real_apiserver::tools;
 
 use crate::shell::run;
 
-/// A project, its applier, and its scenarios. The projects run side by side, because most of their time is waiting.
-const VERDICTS: [&str; 10] = [
-    "argo-late argocd late",
-    "argo-jobs argocd good without_pods hook colleague",
-    "argo-pods argocd pull crash stateful",
-    "flux-late valuesFrom late",
-    "flux-jobs values good undo without_pods hook colleague",
-    "flux-from valuesFrom good hook",
-    "flux-pull valuesFrom pull crash",
-    "flux-pods values crash",
-    "flux-wait values unready",
-    "flux-node values unplaced",
-];
+const APPLIERS: [&str; 2] = ["argocd", "flux"];
 
 /// A project with a whole repository, and its steps after the set-up. Each runs with both appliers.
 const REPOSITORIES: [(&str, &str); 3] = [
@@ -34,47 +24,93 @@ pub(crate) fn programs() -> (Programs, PathBuf) {
     (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23, V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47, V53, V55, V57, V59, V61, V64
-#[test]
-#[ignore = "runs on a node"]
-fn teams_promote_through_their_repositories() {
+/// Starts Argo CD and Gitea, and installs Konfidence with these options of `install.sh`.
+fn install(options: &str) -> ArgoCd {
     let node = PathBuf::from(env::var("KONFIDENCE_NODE").unwrap());
     let (argocd, gitea) = programs();
-    let _argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
-    run(&format!("tests/node/git/host.sh {}; tests/node/git/second-cluster.sh server flux argocd", gitea.display()));
-    run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES --no-registry");
-    crate::rollouts::start_prometheus();
+    let argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
+    script(&format!("host.sh {}", gitea.display()));
+    script(&format!("install.sh $KONFIDENCE_GIT_FILES {options}"));
+    argocd
+}
+
+/// Runs a script of `tests/node/git`, and prints its steps with their times.
+fn script(line: &str) {
+    let output = run(&format!("tests/node/git/{line}"));
+    let steps: Vec<_> = output.lines().filter(|line| line.starts_with("== ")).collect();
+    println!("{line} has passed\n{}", steps.join("\n"));
+}
+
+fn side_by_side(lines: impl IntoIterator<Item = impl AsRef<str> + Send>) {
     thread::scope(|scope| {
-        for applier in ["argocd", "flux"] {
-            scope.spawn(move || run(&format!("tests/node/git/one-file.sh {applier}-file {applier}")));
-        }
-    });
-    whole_repositories_are_promoted_across_clusters();
-    // These steps change the installation, so no other project runs beside them.
-    let steps = "persons_request:cart layout:separate persons_request:web layout:combined without_controllers";
-    run(&format!("tests/node/git/repository.sh roles flux deploy onboard {steps} remove"));
-    run("tests/node/git/install.sh $KONFIDENCE_GIT_FILES");
-    thread::scope(|scope| {
-        for script in ["releases.sh argocd", "releases.sh flux", "impact.sh; tests/node/git/apps.sh"] {
-            scope.spawn(move || run(&format!("tests/node/git/{script}")));
-        }
-    });
-    run("tests/node/git/outage.sh shop-argocd shop-flux");
-    thread::scope(|scope| {
-        for arguments in VERDICTS {
-            scope.spawn(move || run(&format!("tests/node/git/verdicts.sh {arguments}")));
+        for line in lines {
+            scope.spawn(move || script(line.as_ref()));
         }
     });
 }
 
-fn whole_repositories_are_promoted_across_clusters() {
-    thread::scope(|scope| {
-        for applier in ["argocd", "flux"] {
-            scope.spawn(move || run(&format!("tests/node/git/source-changes.sh {applier}-source {applier}")));
-            for (name, steps) in REPOSITORIES {
-                let arguments = format!("{applier}-{name} {applier} deploy onboard {steps} remove");
-                scope.spawn(move || run(&format!("tests/node/git/repository.sh {arguments}")));
-            }
+/// V53, V55, V57, V59, V61, V64
+#[test]
+#[ignore = "runs on a node"]
+fn teams_follow_the_guide() {
+    let _argocd = install("--no-registry");
+    script("second-cluster.sh server flux");
+    crate::rollouts::start_prometheus();
+    side_by_side(APPLIERS.map(|applier| format!("one-file.sh {applier}-file {applier}")));
+    // These steps change the installation, so no other project runs beside them.
+    let steps = "persons_request:cart layout:separate persons_request:web layout:combined without_controllers";
+    script(&format!("repository.sh roles flux deploy onboard {steps} remove"));
+}
+
+/// V26, V28, V29, V30, V31, V32, V33, V35, V37, V38, V45, V46, V47
+#[test]
+#[ignore = "runs on a node"]
+fn repositories_are_promoted_across_clusters() {
+    let _argocd = install("--no-registry");
+    script("second-cluster.sh server flux argocd");
+    let mut lines = Vec::new();
+    for applier in APPLIERS {
+        lines.push(format!("source-changes.sh {applier}-source {applier}"));
+        for (name, steps) in REPOSITORIES {
+            lines.push(format!("repository.sh {applier}-{name} {applier} deploy onboard {steps} remove"));
         }
-    });
+    }
+    side_by_side(lines);
+}
+
+/// V1, V9, V10, V11, V13, V14, V16, V17
+#[test]
+#[ignore = "runs on a node"]
+fn teams_release_while_others_commit() {
+    let _argocd = install("");
+    side_by_side(["releases.sh argocd", "releases.sh flux", "impact.sh", "apps.sh"]);
+    script("outage.sh shop-argocd shop-flux");
+}
+
+/// V19, V20, V23
+#[test]
+#[ignore = "runs on a node"]
+fn releases_with_argo_cd_get_their_verdicts() {
+    let _argocd = install("");
+    side_by_side([
+        "verdicts.sh argo-late argocd late",
+        "verdicts.sh argo-jobs argocd good without_pods hook colleague",
+        "verdicts.sh argo-pods argocd pull crash stateful",
+    ]);
+}
+
+/// V19, V20, V23
+#[test]
+#[ignore = "runs on a node"]
+fn releases_with_flux_get_their_verdicts() {
+    let _argocd = install("");
+    side_by_side([
+        "verdicts.sh flux-late valuesFrom late",
+        "verdicts.sh flux-jobs values good undo without_pods hook colleague",
+        "verdicts.sh flux-from valuesFrom good hook",
+        "verdicts.sh flux-pull valuesFrom pull crash",
+        "verdicts.sh flux-pods values crash",
+        "verdicts.sh flux-wait values unready",
+        "verdicts.sh flux-node values unplaced",
+    ]);
 }

@@ -32,6 +32,8 @@ use std::{env, fs};
 use real_node::{Lifetime, Node};
 
 /// Declares the tests that start nodes, and lists their filters in `FILTERS`. Each list in brackets gets a node of its own.
+///
+/// A word `NAME=VALUE` in a filter sets that variable for the tests, unless the user has set it.
 macro_rules! scenarios {
     ($($(#[$attribute:meta])+ $name:ident: $([$($filter:literal),+ $(,)?]),+;)+) => {
         $(
@@ -46,12 +48,15 @@ macro_rules! scenarios {
 }
 
 scenarios! {
-    /// A template, an update in place and a release side by side share one installation. An agent needs a cluster without one.
     #[ignore = "needs root; `cargo xtask test --pods` runs it"]
+    a_release_reaches_real_pods: ["applications::a_new_user"];
+
+    /// A template, hooks, edits and a release side by side share one installation. An agent needs a cluster without one.
+    #[ignore = "needs root; `cargo xtask test --only pods` runs it"]
     each_way_of_releasing_works_on_real_pods:
         [
             "guide::the_first_commands_install_two_replicas",
-            "flux::a_new_chart applications::a_new_user applications::side_by_side::users_move applications::hooks::",
+            "flux::a_new_chart applications::side_by_side::users_move applications::hooks::",
             "edits::two_edits",
         ],
         ["clusters::guide::an_agent_releases"];
@@ -70,21 +75,29 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
     applications_run_side_by_side_on_real_pods: ["applications::side_by_side::a_"], ["applications::detach::"];
 
-    #[ignore = "needs root; `cargo xtask test --only edits` runs it"]
-    edits_cost_no_data_on_real_pods: ["edits::no_edit"];
+    #[ignore = "needs root; `cargo xtask test --only edits/charts` runs it"]
+    edits_of_charts_cost_no_data_on_real_pods: ["KONFIDENCE_EDITS=/chart/ edits::no_edit"];
 
-    #[ignore = "needs root; `cargo xtask test --only sequences` runs it"]
-    generated_sequences_hold_on_real_pods: ["sequences::each_step", "sequences::the_plain_tools"];
+    #[ignore = "needs root; `cargo xtask test --only edits/manifests` runs it"]
+    edits_of_manifests_cost_no_data_on_real_pods: ["KONFIDENCE_EDITS=/manifests/ edits::no_edit"];
+
+    #[ignore = "needs root; `cargo xtask test --only sequences/first` runs it"]
+    the_first_sequences_hold_on_real_pods: ["KONFIDENCE_SEEDS=0..30 sequences::each_step"];
+
+    #[ignore = "needs root; `cargo xtask test --only sequences/last` runs it"]
+    the_last_sequences_hold_on_real_pods: ["KONFIDENCE_SEEDS=30..60 sequences::each_step"];
+
+    #[ignore = "needs root; `cargo xtask test --only sequences/plain` runs it"]
+    the_plain_tools_fail_sequences_on_real_pods: ["sequences::the_plain_tools"];
 
     #[ignore = "needs root; `cargo xtask test --only incidents` runs it"]
     incidents_end_on_real_pods: ["incidents::a_", "incidents::the_registry", "incidents::the_uninstall"];
 
-    #[ignore = "needs root; `cargo xtask test --only clusters` runs it"]
-    agents_work_for_a_hub_on_real_pods:
-        ["clusters::outages::"],
-        ["clusters::protection::prod_"],
-        ["clusters::guide::a_new_user"],
-        ["clusters::guide::an_adoption"];
+    #[ignore = "needs root; `cargo xtask test --only clusters/outages` runs it"]
+    agents_outlast_outages_on_real_pods: ["clusters::outages::"], ["clusters::protection::prod_"];
+
+    #[ignore = "needs root; `cargo xtask test --only clusters/guide` runs it"]
+    agents_follow_the_guide_on_real_pods: ["clusters::guide::a_new_user"], ["clusters::guide::an_adoption"];
 
     #[ignore = "needs root; `cargo xtask test --only install` runs it"]
     five_commands_reach_prod_on_real_pods: ["install::five_commands", "install::a_release"];
@@ -97,8 +110,20 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only forecast` runs it"]
     predictions_come_true_on_real_pods: ["forecast::appliers::", "forecast::corpus::"];
 
-    #[ignore = "needs root; `cargo xtask test --only git` runs it"]
-    commits_reach_real_pods: ["git::"];
+    #[ignore = "needs root; `cargo xtask test --only git/guide` runs it"]
+    the_guide_to_git_works_on_real_pods: ["git::teams_follow"];
+
+    #[ignore = "needs root; `cargo xtask test --only git/repositories` runs it"]
+    whole_repositories_reach_real_pods: ["git::repositories_are"];
+
+    #[ignore = "needs root; `cargo xtask test --only git/releases` runs it"]
+    commits_reach_real_pods: ["git::teams_release"];
+
+    #[ignore = "needs root; `cargo xtask test --only git/argocd` runs it"]
+    verdicts_with_argo_cd_hold_on_real_pods: ["git::releases_with_argo_cd"];
+
+    #[ignore = "needs root; `cargo xtask test --only git/flux` runs it"]
+    verdicts_with_flux_hold_on_real_pods: ["git::releases_with_flux"];
 
     #[ignore = "needs root; `cargo xtask test --only flux` runs it"]
     the_stand_in_behaves_as_flux: ["stand_in::"];
@@ -143,7 +168,8 @@ fn every_test_of_a_module_is_in_a_scenario() {
     let listed = String::from_utf8(listed.unwrap().stdout).unwrap();
     let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
     let of_modules: Vec<_> = names.filter(|name| name.contains("::")).collect();
-    let filters: Vec<_> = FILTERS.iter().flat_map(|filters| filters.split(' ')).collect();
+    let filters: Vec<_> =
+        FILTERS.iter().flat_map(|filters| filters.split(' ')).filter(|word| !word.contains('=')).collect();
     for name in &of_modules {
         assert!(filters.iter().any(|filter| name.contains(filter)), "no scenario runs {name}");
     }
@@ -155,7 +181,7 @@ fn every_test_of_a_module_is_in_a_scenario() {
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.
 fn on_a_node(filters: &[&str]) {
     let (folder, before) = (node_folder(), settings_of_the_machine());
-    if filters.contains(&"git::") {
+    if filters.iter().any(|filter| filter.starts_with("git::")) {
         // The node cannot fetch them.
         git::programs();
     }
@@ -164,8 +190,13 @@ fn on_a_node(filters: &[&str]) {
     node.equip(this.ancestors().nth(2).unwrap(), &[]).unwrap();
     for filter in filters {
         let mut tests = node.command(&this);
-        let output =
-            tests.args(["--ignored", "--show-output", "--test-threads=12"]).args(filter.split(' ')).output().unwrap();
+        for word in filter.split(' ') {
+            match word.split_once('=') {
+                Some((name, value)) => tests.env(name, env::var_os(name).unwrap_or(value.into())),
+                None => tests.arg(word),
+            };
+        }
+        let output = tests.args(["--ignored", "--show-output", "--test-threads=12"]).output().unwrap();
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         eprintln!("{printed}");
         assert!(

@@ -149,11 +149,13 @@ impl Case {
 /// Rules: R1, R2, R3, R4, R5, R6, R7, R8, R9, R10, R11, R12, R13, R14, P23, P53.
 /// Traces: T1, T2, T3, T4, T5, T6, T7, T8, T8b, T9, T10, T11, T12, T13, T14, T15, T16, T17, T18, T19.
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn each_ablation_violates_its_statement() {
     replay_all::<Flows>();
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn every_rule_trace_and_guarantee_has_a_case() {
     let cases = all();
     let codes = |letter: char, last: u32| (1..=last).map(move |number| format!("{letter}{number}"));

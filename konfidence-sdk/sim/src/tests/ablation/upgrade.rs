@@ -86,6 +86,7 @@ impl Case {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn each_ablation_violates_its_invariant() {
     replay_all::<Fleet>();
     for code in (1..=12).map(|number| format!("I{number}")) {

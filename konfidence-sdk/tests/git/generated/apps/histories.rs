@@ -129,6 +129,7 @@ impl History {
 
 /// V26, V30, V31, V33, V38
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn only_what_has_run_goes_on_and_a_persons_commit_stays() {
     crate::generated::for_each_seed("0..3", |seed| {
         let mut fleet =

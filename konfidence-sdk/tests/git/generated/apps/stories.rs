@@ -26,6 +26,7 @@ fn v34_what_differs_at_first_waits_and_five_stay_on_offer() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn v30_v33_a_hotfix_passes_a_freeze_and_is_not_overwritten() {
     let mut fleet = cart("approval: false");
     fleet.policy("staging", json!({"gates": [{"name": "holidays", "freeze": {"until": "2027-01-04T10:02:00Z"}}]}));
@@ -88,6 +89,7 @@ fn v31_an_adoption_that_fails_a_check_is_not_reverted() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn v32_a_revert_withdraws_and_a_second_commit_needs_approval() {
     let mut fleet = cart("from: dev, pullRequest: true");
     fleet.release("dev/cart", "2-ok");
@@ -124,6 +126,7 @@ fn v35_added_configuration_is_kept_but_holds_no_rollback() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn v35_a_rollback_leaves_what_git_has_and_not_the_open_request() {
     let mut fleet = cart("from: dev, pullRequest: true");
     fleet.release("dev/cart", "2-ok");
@@ -215,6 +218,7 @@ fn v36_at_rest_more_apps_send_no_more_requests() {
 }
 
 #[test]
+#[ignore = "slow, so the part `simulations` runs it"]
 fn v35_a_newer_candidate_does_not_close_a_revert() {
     let mut fleet = cart("from: dev, pullRequest: true");
     fleet.release_approved("cart", "2-eu", &["prod"]);

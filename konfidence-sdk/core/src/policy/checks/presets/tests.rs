@@ -35,6 +35,7 @@ fn durations(all: &[(f64, f64)]) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "it needs promtool, so `cargo xtask test` runs it"]
 fn g65_the_presets_measure_what_they_say() {
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
     let run = Run {
