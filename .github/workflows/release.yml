@@ -18,6 +18,9 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  parts:
+    uses: ./.github/workflows/parts.yml
+
   programs:
     strategy:
       matrix:
@@ -165,7 +168,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [test, linux]
+    needs: [test, parts, linux]
     # It comes with skopeo, Helm and gh.
     runs-on: ubuntu-24.04
     permissions:

@@ -11,9 +11,9 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # A run without caches needs 90 minutes of processor time (tests/README.md), plus the build of its tools and the pods.
-    # A private repository's runner has two processors, which may be the two threads of one core.
-    timeout-minutes: 240
+    # A run without caches ends within an hour on two cores (tests/README.md), but a private repository's runner may have
+    # only the two threads of one core.
+    timeout-minutes: 120
     # The test node needs Debian's packages, and root with the right to create namespaces.
     container:
       image: rust:1.95.0-bookworm
@@ -25,20 +25,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: ./.github/actions/prepare
         with:
-          go-version: "1.26"
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-          generate-run-shell: false
-      - uses: actions/cache@v4
-        with:
-          path: ~/.cache/konfidence
-          key: tools-${{ hashFiles('tests/apiserver/**', 'tests/node/src/**') }}
-          restore-keys: tools-
-      - run: |
-          git config --global --add safe.directory "$PWD"
-          rustup component add clippy rustfmt
-          .ci/run
+          cache: ci
+      - run: .ci/run
