@@ -124,13 +124,18 @@ impl Shop {
         (abort["vector"] == stage["spec"]["vector"]).then_some(abort)
     }
 
-    /// Lets ten seconds pass.
-    fn tick(&mut self) {
+    /// Lets ten seconds pass in the cluster, while the controllers stand still.
+    fn tick_in_the_cluster(&mut self) {
         self.world.clock.advance(jiff::SignedDuration::from_secs(10));
         let now = self.now();
         self.workloads.step(now);
         self.applier.step(&self.world, &mut self.workloads, now);
         self.workloads.write(&self.world, now);
+    }
+
+    /// Lets ten seconds pass.
+    fn tick(&mut self) {
+        self.tick_in_the_cluster();
         let mut releases = Runner::new(&self.controllers.0, self.world.store.clone());
         let mut delivery = Runner::new(&self.controllers.1, self.world.store.clone());
         for _ in 0..3 {

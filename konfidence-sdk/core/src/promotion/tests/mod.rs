@@ -8,6 +8,7 @@ mod fixture;
 mod approval_gate;
 mod choosing;
 mod cleanup;
+mod clearance;
 mod config_status;
 mod contest;
 mod cost;
