@@ -103,6 +103,11 @@ fn releases_with_argo_cd_get_their_verdicts() {
 #[test]
 #[ignore = "runs on a node"]
 fn releases_with_flux_get_their_verdicts() {
+    // The last four projects each occupy a worker of helm-controller until Helm's timeout of five minutes. With the default
+    // of four workers, the releases of the other projects would wait in its queue for as long as their scripts wait for them.
+    run(r#"kubectl -n flux-system patch deployment helm-controller --type json \
+            -p '[{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "--concurrent=8"}]'
+        kubectl -n flux-system rollout status deployment helm-controller --timeout 5m"#);
     let _argocd = install("");
     side_by_side([
         "verdicts.sh flux-late valuesFrom late",
