@@ -7,9 +7,10 @@ use konfidence_sdk::policy::Policies;
 use konfidence_sdk::project::Request;
 use serde_json::{Value, json};
 
-use super::events::{Event, Start};
+use super::events::Event;
 use super::facts::Writer;
 use super::ready;
+use super::starts::Start;
 use super::world::World;
 
 impl World {
@@ -47,9 +48,7 @@ impl World {
     }
 
     pub(super) fn give_prod(&self, gate: &Value) {
-        let spec = json!({"target": {"landscape": "prod"}, "gates": [gate]});
-        let metadata = json!({"namespace": "shop", "name": "gates"});
-        self.apply(&json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy", "metadata": metadata, "spec": spec}));
+        self.set_gate("prod", "gates", gate);
         self.run(|running| running.settle()).unwrap();
     }
 }

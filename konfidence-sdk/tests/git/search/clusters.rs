@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use konfidence_sdk::git::{ClusterCache, Clusters};
+use konfidence_sdk::git::{ClusterCache, Clusters, kinds};
+use konfidence_sdk::store::engine::Scope;
+use konfidence_sdk::store::{MemoryStore, Precondition};
 use serde_json::{Value, json};
 
 use super::facts::{Cluster, Facts};
@@ -27,19 +29,23 @@ pub(super) fn sync(facts: &mut Facts, head: &str) {
         let cluster = facts.cluster(&stage);
         cluster.age += 1;
         if !cluster.is_slow && cluster.version != wanted {
-            (cluster.version, cluster.revision, cluster.age) = (wanted, head.into(), 0);
+            (cluster.version, cluster.revision, cluster.age) = (wanted.clone(), head.into(), 0);
         }
+        let is_present = cluster.version == wanted;
         let is_visible = is_observed && cluster.lost_since.is_none();
         let run = cluster.runs.entry(cluster.version.clone()).or_default();
         let crashes = run.crashes_since.is_some() && !cluster.is_scaled_to_zero;
         run.has_run |= !crashes && !run.fails_its_hook;
         run.has_had_pod |= !crashes && !cluster.is_scaled_to_zero;
         run.was_seen_to_crash |= crashes && is_visible;
+        if is_visible && is_present {
+            run.was_last_seen_crashing = crashes;
+        }
     }
 }
 
 impl Caches {
-    pub(super) fn show(&self, facts: &Facts, head: &str) {
+    pub(super) fn show(&self, facts: &Facts, head: &str, store: &MemoryStore) {
         for (stage, cluster) in &facts.clusters {
             let run = facts.run(stage, &cluster.version);
             let fetched = if cluster.is_slow { &cluster.revision } else { head };
@@ -59,39 +65,67 @@ impl Caches {
             for kind in ClusterCache::kinds() {
                 cache.listed(&kind.kind, &BTreeSet::new());
             }
-            put_workload(cache, cluster, run.crashes_since.is_none());
+            // A project with `components` reads the cluster of the controllers, in which each stage has a namespace.
+            let namespace = if facts.settings.has_components { stage } else { "shop" };
+            let mut objects = workload(cluster, namespace, run.crashes_since.is_none());
             let phase = if run.fails_its_hook { "Failed" } else { "Succeeded" };
-            cache.put("Application", application(cluster, fetched, phase, run.crashes_since.is_none()));
+            let mut application = application(cluster, namespace, fetched, phase, run.crashes_since.is_none());
+            if facts.settings.has_components {
+                application["metadata"]["name"] = stage.as_str().into();
+            }
+            objects.push(("Application", application));
+            for (kind, object) in objects {
+                if facts.settings.has_components { replace(store, kind, object) } else { cache.put(kind, object) }
+            }
         }
     }
 }
 
-fn put_workload(cache: &ClusterCache, cluster: &Cluster, is_ready: bool) {
+fn replace(store: &MemoryStore, kind: &str, object: Value) {
+    let collection = match kind {
+        "Application" => store.collection::<kinds::Application>(),
+        "Deployment" => store.collection::<kinds::Deployment>(),
+        _ => store.collection::<kinds::Pod>(),
+    };
+    let [namespace, name] = ["namespace", "name"].map(|key| object["metadata"][key].as_str().unwrap());
+    _ = collection.delete(namespace, name, &Precondition { uid: None, resource_version: None }, None);
+    collection.create(object, Scope::Whole).unwrap();
+}
+
+/// Returns the Deployment and its pod, each with its kind.
+fn workload(cluster: &Cluster, namespace: &str, is_ready: bool) -> Vec<(&'static str, Value)> {
     let version = &cluster.version;
     let replicas = i32::from(!cluster.is_scaled_to_zero);
-    let spec = json!({"containers": [{"image": format!("registry.example/cart:{version}")}]});
-    let mut metadata = json!({"namespace": "shop", "name": "cart", "generation": 1});
+    let images = ["cart", "worker"].iter().zip(version.split('+'));
+    let containers: Value =
+        images.map(|(name, tag)| json!({"image": format!("registry.example/{name}:{tag}")})).collect();
+    let spec = json!({"containers": containers});
+    let mut metadata = json!({"namespace": namespace, "name": "cart", "generation": 1});
     let status = json!({
         "observedGeneration": 1, "replicas": replicas, "updatedReplicas": replicas,
         "availableReplicas": replicas * i32::from(is_ready),
     });
     let deployment = json!({"replicas": replicas, "template": {"spec": spec}});
-    cache.put("Deployment", json!({"metadata": metadata, "spec": deployment, "status": status}));
+    let deployment = ("Deployment", json!({"metadata": metadata, "spec": deployment, "status": status}));
     if replicas == 0 {
-        return;
+        return vec![deployment];
     }
     metadata["labels"] = json!({"pod-template-hash": version});
     metadata["ownerReferences"] =
         json!([{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("cart-{version}"), "uid": ""}]);
-    let state = if is_ready { json!({"running": {}}) } else { json!({"waiting": {"reason": "CrashLoopBackOff"}}) };
+    let mut container = json!({"name": "main", "ready": is_ready, "state": {"running": {}}});
+    if !is_ready {
+        container["state"] = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+        container["lastState"] = json!({"terminated": {"exitCode": 1}});
+    }
     let status = json!({
         "conditions": [{"type": "Ready", "status": if is_ready { "True" } else { "False" }}],
-        "containerStatuses": [{"name": "main", "ready": is_ready, "state": state}],
+        "containerStatuses": [container],
     });
-    cache.put("Pod", json!({"metadata": metadata, "spec": spec, "status": status}));
+    vec![deployment, ("Pod", json!({"metadata": metadata, "spec": spec, "status": status}))]
 }
 
-fn application(cluster: &Cluster, fetched: &str, phase: &str, is_ready: bool) -> Value {
+fn application(cluster: &Cluster, namespace: &str, fetched: &str, phase: &str, is_ready: bool) -> Value {
     let source = json!({"repoURL": URL, "targetRevision": "main"});
     json!({
         "metadata": {"namespace": "argocd", "name": "cart"},
@@ -99,7 +133,7 @@ fn application(cluster: &Cluster, fetched: &str, phase: &str, is_ready: bool) ->
         "status": {
             "sync": {"status": "Synced", "revision": fetched, "comparedTo": {"source": source}},
             "health": {"status": if is_ready || cluster.is_scaled_to_zero { "Healthy" } else { "Progressing" }},
-            "resources": [{"group": "apps", "kind": "Deployment", "namespace": "shop", "name": "cart"}],
+            "resources": [{"group": "apps", "kind": "Deployment", "namespace": namespace, "name": "cart"}],
             "operationState": {"phase": phase, "startedAt": cluster.revision, "syncResult": {"revision": cluster.revision}},
         },
     })

@@ -1,15 +1,15 @@
-//! What can happen to a world, and the states from which the search starts.
+//! What can happen to a world.
 
-use konfidence_sdk::project::{ProjectError, Request};
-use serde_json::json;
+use jiff::SignedDuration;
 
-use super::facts::{Approval, Facts, Settings, Writer};
-use super::setup::STAGES;
-use super::world::{Running, Saved, World};
-use super::{judge, ready};
+use super::facts::{Facts, Gate, Images, Settings, Writer};
+use super::people::Role::{Approver, Gatekeeper};
+use super::starts::{APPROVAL, MERGE};
+use super::world::{Running, World};
+use super::{judge, judge_way_back};
 
 /// A version that all stages had before the set-up.
-const OLD_VERSION: &str = "0.9.0";
+pub(super) const OLD_VERSION: &str = "0.9.0";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Event {
@@ -39,7 +39,7 @@ pub(super) enum Event {
     Consent,
     /// A person merges the pull request, if its status is green.
     Merge,
-    /// A person rolls prod back.
+    /// A gatekeeper rolls prod back.
     RollBack,
     /// The freeze ends, and the team's CI passes.
     Open,
@@ -65,6 +65,42 @@ pub(super) enum Event {
     Continue,
     /// `setup` has a person merge the releases of prod.
     RequireMerge,
+
+    // The following ones occur only in the worlds of the way back.
+    RollBackDev,
+    RollBackStaging,
+    RollBackSibling,
+    /// An approver, who can override nothing, rolls prod back.
+    RollBackAsApprover,
+    /// A person merges the pull request of prod, and rolls back before the controllers have seen that.
+    MergeAndRollBack,
+    /// A person closes the open pull requests.
+    Close,
+    /// A person marks the open pull requests as drafts.
+    Draft,
+    MarkReady,
+    /// A gatekeeper overrides the freeze or the window for the rollback that waits, or else for the open pull request.
+    Override,
+    /// A day passes, which ends each override and each soak.
+    PassDay,
+    /// CI reports a failure for the version of prod's open pull request.
+    FailReport,
+    /// The pods of the version that runs in prod begin to crash.
+    CrashProd,
+    /// The version that prod had before can no longer start there.
+    BreakPrevious,
+    /// A colleague with a clone from the set-up edits the README, runs `git pull`, and pushes.
+    MergeOldClone,
+    /// A force-push removes the last change of a version.
+    ForcePush,
+    /// A person gives dev the version that prod has.
+    RevertDevToProd,
+    /// A bot raises only the second image in dev.
+    ReleaseWorker,
+    /// A bot raises the first image and takes the second one back, which crashes in prod.
+    ReleaseMixed,
+    /// `setup` makes the second image a field.
+    AddImage,
 }
 
 use Event::*;
@@ -76,8 +112,9 @@ impl Event {
         RevertDevToOldVersion, RevertProd, Hotfix, Approve, Consent, Merge, RollBack, Open, LoseAnswer, Pause, Restart,
         RequireApproval, AddStage, PruneStaging,
     ];
-    pub(super) const FURTHER: [Self; 7] =
-        [Freeze, RevertStaging, Reject, SlowStaging, SlowProd, Continue, RequireMerge];
+    /// What random sequences add. The last three are there twice, so that releases get far.
+    pub(super) const FURTHER: [Self; 10] =
+        [Freeze, RevertStaging, Reject, SlowStaging, SlowProd, Continue, RequireMerge, Release, Approve, Merge];
 
     /// Returns whether it can happen, as far as the facts tell.
     pub(super) fn is_possible(self, facts: &Facts, host: &super::host::State) -> bool {
@@ -95,6 +132,9 @@ impl Event {
             | Approve
             | Consent
             | Merge
+            | ReleaseWorker
+            | MergeOldClone
+            | PassDay
             | Reject => true,
             CrashStaging => has_stage("staging") && !crashes_in_staging,
             LoseStaging => has_stage("staging") && staging.lost_since.is_none(),
@@ -107,7 +147,19 @@ impl Event {
             RevertStaging => has_changed("staging"),
             RevertProd => has_changed("prod"),
             RevertDevToOldVersion => facts.present("dev").version != OLD_VERSION,
-            RollBack => has_changed("prod") && facts.rollback.is_none() && can_set_up,
+            RollBack | RollBackAsApprover | MergeAndRollBack => has_changed("prod") && can_set_up,
+            RollBackDev => has_changed("dev") && can_set_up,
+            RollBackStaging => has_changed("staging") && can_set_up,
+            RollBackSibling => has_changed("qa") && can_set_up,
+            Close | Draft | FailReport => host.has_open_pull_request(),
+            MarkReady => !host.drafts.is_empty(),
+            Override => facts.is_frozen("prod", "") && can_set_up,
+            CrashProd => facts.run("prod", &facts.clusters["prod"].version).crashes_since.is_none(),
+            BreakPrevious => has_changed("prod"),
+            ForcePush => host.before_last_change.is_some() && facts.log.last().is_some_and(|it| has_changed(&it.stage)),
+            RevertDevToProd => facts.present("dev").version != facts.present("prod").version,
+            ReleaseMixed => !facts.present("dev").version.ends_with("+1.0.0"),
+            AddImage => facts.settings.images == Images::SecondUnlisted && can_set_up,
             Open => host.awaits_ci || facts.freeze.as_ref().is_some_and(|(_, is_in_force)| *is_in_force),
             Freeze => facts.freeze.as_ref().is_some_and(|(_, is_in_force)| !is_in_force) && !facts.is_paused,
             LoseAnswer => !host.loses_next_answer,
@@ -123,86 +175,56 @@ impl Event {
     }
 }
 
-pub(super) const APPROVAL: &str = "";
-pub(super) const DIRECT: &str = "approval: false";
-pub(super) const MERGE: &str = "pullRequest: true";
-pub(super) const AUTO_MERGE: &str = "autoMerge: true, approval: false";
-
-/// A state from which the search starts.
-pub(super) struct Start {
-    pub(super) name: &'static str,
-    /// The keys of the stage prod.
-    prod: &'static str,
-    /// The stage that has a policy with a freeze.
-    policy: Option<&'static str>,
-    events: &'static [Event],
-}
-
-pub(super) const STARTS: [Start; 8] = [
-    Start { name: "nothing waits", prod: DIRECT, policy: None, events: &[] },
-    Start { name: "staging waits for a freeze", prod: DIRECT, policy: Some("staging"), events: &[Freeze, Release] },
-    Start { name: "prod waits for staging", prod: APPROVAL, policy: None, events: &[SlowStaging, Release] },
-    Start { name: "prod waits for an approval", prod: APPROVAL, policy: None, events: &[Release] },
-    Start { name: "prod waits for a freeze", prod: DIRECT, policy: Some("prod"), events: &[Freeze, Release] },
-    Start { name: "prod waits for CI", prod: AUTO_MERGE, policy: Some("prod"), events: &[Release] },
-    Start { name: "prod waits for a merge", prod: MERGE, policy: None, events: &[Release] },
-    Start { name: "prod waits for its sync", prod: MERGE, policy: None, events: &[Release, SlowProd, Merge] },
-];
-
-impl Start {
-    pub(super) fn named(name: &str) -> &'static Self {
-        STARTS.iter().find(|start| start.name == name).unwrap()
-    }
-
-    pub(super) fn world(&self) -> Saved {
-        let world = World::empty();
-        for stage in STAGES {
-            world.facts().cluster(stage);
-            for version in [OLD_VERSION, "1.0.0"] {
-                world.host.set_version(stage, version, Writer::Person);
-            }
-        }
-        world.host.state().awaits_ci = self.prod == AUTO_MERGE;
-        world.run(|running| {
-            running.tick().unwrap();
-            let stages = ["dev", "staging", "prod"].map(String::from).into();
-            running.set_up(Settings { stages, prod: self.prod.into() }).unwrap();
-            running.settle().unwrap();
-            if let Some(stage) = self.policy {
-                world.set_freeze(stage, false);
-                running.settle().unwrap();
-            }
-            for event in self.events {
-                assert!(running.apply(*event).unwrap(), "{}: {event:?} is not possible", self.name);
-                running.settle().unwrap();
-            }
-        });
-        world.save()
-    }
-}
-
 impl World {
-    fn set_freeze(&self, stage: &str, is_in_force: bool) {
-        let until = if is_in_force { "2028-01-01T00:00:00Z" } else { "2027-01-01T00:00:00Z" };
-        self.apply(&json!({
-            "apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy",
-            "metadata": {"namespace": "shop", "name": stage},
-            "spec": {"target": {"landscape": stage}, "gates": [{"name": "holidays", "freeze": {"until": until}}]},
-        }));
-        self.facts().freeze = Some((stage.into(), is_in_force));
+    /// Returns a tag that dev has never had for the image with this index.
+    fn next_tag(&self, image: usize) -> String {
+        let facts = self.facts();
+        let tags = facts.changes("dev").into_iter().map(|change| change.version.split('+').nth(image).unwrap());
+        format!("1.{}.0", tags.map(judge::numbers).max().unwrap()[1] + 1)
     }
 
-    /// Commits the next version to dev, and returns it.
-    fn release(&self) -> String {
-        let minor = self.facts().changes("dev").iter().map(|change| judge::numbers(&change.version)).max().unwrap()[1];
-        let version = format!("1.{}.0", minor + 1);
-        self.host.set_version("dev", &version, Writer::Person);
+    /// Gives dev these tags, by the index of their image, and returns its version.
+    fn release_tags(&self, changes: &[(usize, &str)]) -> String {
+        let present = self.facts().present("dev").version.clone();
+        let mut tags: Vec<_> = present.split('+').collect();
+        for (image, tag) in changes {
+            tags[*image] = tag;
+        }
+        let version = tags.join("+");
+        if self.facts().settings.has_components {
+            self.name_in_ci(&version);
+        } else {
+            self.host.set_version("dev", &version, Writer::Person);
+        }
+        self.report(&version, true);
         version
     }
 
+    /// Gives dev the next version, and returns it.
+    fn release(&self) -> String {
+        self.release_tags(&[(0, &self.next_tag(0))])
+    }
+
+    fn previous(&self, stage: &str) -> String {
+        self.facts().changes(stage).iter().nth_back(1).unwrap().version.clone()
+    }
+
     fn revert(&self, stage: &str) {
-        let before = self.facts().changes(stage).iter().nth_back(1).unwrap().version.clone();
-        self.host.set_version(stage, &before, Writer::Person);
+        self.host.set_version(stage, &self.previous(stage), Writer::Person);
+    }
+
+    fn crash(&self, stage: &str, version: &str) {
+        let mut facts = self.facts();
+        facts.run_mut(stage, version).crashes_since = Some(facts.now);
+    }
+
+    fn pass_day(&self) {
+        self.clock.advance(SignedDuration::from_hours(25));
+        let mut facts = self.facts();
+        facts.overrides.clear();
+        for cluster in facts.clusters.values_mut() {
+            cluster.runs.entry(cluster.version.clone()).or_default().has_soaked = true;
+        }
     }
 
     fn hotfix(&self) {
@@ -221,66 +243,6 @@ impl World {
             }
         }
     }
-
-    /// Approves the first candidate of each stage, and returns whether any approval was accepted.
-    fn approve(&self, gives_consent: bool) -> bool {
-        let project = self.project();
-        let stages = self.facts().settings.stages.clone();
-        let mut has_approved = false;
-        for stage in stages.into_iter().skip(1) {
-            let Some(review) = ready(project.candidates("cart", &stage)).unwrap().into_iter().next() else { continue };
-            let approve = |request: &Request| ready(project.approve(&review.promotion, request));
-            let request = match (approve(&Request::by("anna").dry_run(true)), gives_consent) {
-                (Ok(_), false) => Request::by("anna"),
-                (Err(ProjectError::ConsentRequired { names, .. }), true) => Request::by("anna").consenting_to(names),
-                _ => continue,
-            };
-            approve(&request).unwrap();
-            let mut facts = self.facts();
-            let version = version_of(&review.vector);
-            let knows_until = facts.observed;
-            facts.approvals.push(Approval { stage, version, knows_until, has_consent: gives_consent });
-            has_approved = true;
-        }
-        has_approved
-    }
-
-    fn reject(&self) -> bool {
-        let project = self.project();
-        let Some(review) = ready(project.candidates("cart", "prod")).unwrap().into_iter().next() else { return false };
-        self.facts().refused.insert(version_of(&review.vector));
-        ready(project.reject(&review.promotion, &Request::by("anna").comment("not now"))).is_ok()
-    }
-
-    fn merge(&self) -> bool {
-        let green = self.host.green_pull_requests();
-        for (request, ..) in &green {
-            self.host.squash(request, Writer::Merge);
-        }
-        !green.is_empty()
-    }
-
-    fn roll_back(&self) -> Result<bool, String> {
-        let request = Request::by("anna").comment("too slow");
-        let Ok(rollback) = ready(self.project().roll_back("prod", "cart", None, &request)) else { return Ok(false) };
-        let version = version_of(&rollback.promotion.spec.vector);
-        let mut facts = self.facts();
-        let present = facts.present("prod").version.clone();
-        // After a failed release has been reverted, a rollback may only confirm that.
-        if version != present {
-            // The command cannot know of a commit that the controllers have not read. Its rollback must not replace that one.
-            if facts.present("prod").at <= facts.observed {
-                judge::judge_way_back(&facts, "prod", &version)?;
-            }
-            facts.rollback = Some((version, facts.observed));
-        }
-        facts.refused.insert(present);
-        Ok(true)
-    }
-}
-
-fn version_of(vector: &str) -> String {
-    vector.rsplit('=').next().unwrap().into()
 }
 
 impl Running<'_> {
@@ -288,6 +250,18 @@ impl Running<'_> {
         let mut settings = self.world.facts().settings.clone();
         change(&mut settings);
         self.set_up(settings).map(drop)
+    }
+
+    fn release_failing_hook(&self) -> Result<(), String> {
+        let world = self.world;
+        let version = world.release();
+        world.facts().run_mut("dev", &version).fails_its_hook = true;
+        // The controllers read git between the two commits, and Argo CD only after the second.
+        world.facts().cluster("dev").is_slow = true;
+        self.tick()?;
+        world.facts().cluster("dev").is_slow = false;
+        world.host.commit("README.md", &version, Writer::Person);
+        Ok(())
     }
 
     /// Lets `event` happen, and returns whether it could. After `Restart`, the caller starts new controllers.
@@ -298,26 +272,17 @@ impl Running<'_> {
         }
         let now = Some(world.facts().next_moment());
         let frozen_stage = world.facts().freeze.clone().map(|(stage, _)| stage);
+        let running = |stage: &str| world.facts().clusters[stage].version.clone();
         let mut has_happened = true;
         match event {
             Release => _ = world.release(),
-            ReleaseFailingHook => {
-                let version = world.release();
-                world.facts().run_mut("dev", &version).fails_its_hook = true;
-                // The controllers read git between the two commits, and Argo CD only after the second.
-                world.facts().cluster("dev").is_slow = true;
-                self.tick()?;
-                world.facts().cluster("dev").is_slow = false;
-                world.host.commit("README.md", &version, Writer::Person);
-            }
-            ReleaseCrashingInProd => {
-                let version = world.release();
-                world.facts().run_mut("prod", &version).crashes_since = now;
-            }
-            CrashStaging => {
-                let version = world.facts().clusters["staging"].version.clone();
-                world.facts().run_mut("staging", &version).crashes_since = now;
-            }
+            ReleaseFailingHook => self.release_failing_hook()?,
+            ReleaseCrashingInProd => world.crash("prod", &world.release()),
+            ReleaseWorker => _ = world.release_tags(&[(1, &world.next_tag(1))]),
+            ReleaseMixed => world.crash("prod", &world.release_tags(&[(0, &world.next_tag(0)), (1, "1.0.0")])),
+            CrashStaging => world.crash("staging", &running("staging")),
+            CrashProd => world.crash("prod", &running("prod")),
+            BreakPrevious => world.crash("prod", &world.previous("prod")),
             LoseStaging => world.facts().cluster("staging").lost_since = now,
             ScaleDevToZero => world.facts().cluster("dev").is_scaled_to_zero = true,
             SlowStaging => world.facts().cluster("staging").is_slow = true,
@@ -327,17 +292,41 @@ impl Running<'_> {
             RevertStaging => world.revert("staging"),
             RevertProd => world.revert("prod"),
             RevertDevToOldVersion => world.host.set_version("dev", OLD_VERSION, Writer::Person),
+            RevertDevToProd => {
+                let version = world.facts().present("prod").version.clone();
+                world.host.set_version("dev", &version, Writer::Person);
+            }
+            MergeOldClone => world.host.merge_old_clone(),
+            ForcePush => {
+                let stage = world.facts().log.last().unwrap().stage.clone();
+                world.host.force_push(&stage, &world.previous(&stage));
+            }
             Hotfix => world.hotfix(),
             Approve | Consent => has_happened = world.approve(event == Consent),
             Reject => has_happened = world.reject(),
-            Merge => has_happened = world.merge(),
-            RollBack => has_happened = world.roll_back()?,
+            Merge => has_happened = world.merge(|_, _| true),
+            Close => world.close_pull_requests(),
+            Draft => world.mark_as_drafts(),
+            MarkReady => world.host.state().drafts.clear(),
+            FailReport => has_happened = world.fail_report(),
+            RollBack => has_happened = world.roll_back("prod", Gatekeeper)?,
+            RollBackAsApprover => has_happened = world.roll_back("prod", Approver)?,
+            RollBackDev => has_happened = world.roll_back("dev", Gatekeeper)?,
+            RollBackStaging => has_happened = world.roll_back("staging", Gatekeeper)?,
+            RollBackSibling => has_happened = world.roll_back("qa", Gatekeeper)?,
+            MergeAndRollBack => {
+                has_happened = world.merge(|stage, _| stage == "prod");
+                if has_happened {
+                    world.judge_commits()?;
+                    world.roll_back("prod", Gatekeeper)?;
+                }
+            }
+            Override => has_happened = world.override_freeze()?,
+            PassDay => world.pass_day(),
             Freeze => frozen_stage.iter().for_each(|stage| world.set_freeze(stage, true)),
             Open => {
                 world.host.state().awaits_ci = false;
-                if let Some(stage) = &frozen_stage {
-                    world.set_freeze(stage, false);
-                }
+                frozen_stage.iter().for_each(|stage| world.set_freeze(stage, false));
             }
             LoseAnswer => world.host.state().loses_next_answer = true,
             Pause => world.facts().is_paused = true,
@@ -346,6 +335,7 @@ impl Running<'_> {
             RequireMerge => self.change_settings(|settings| settings.prod = MERGE.into())?,
             AddStage => self.change_settings(|it| it.stages.insert(it.stages.len() - 1, "qa".into()))?,
             PruneStaging => self.change_settings(|settings| settings.stages.retain(|stage| stage != "staging"))?,
+            AddImage => self.change_settings(|settings| settings.images = Images::Two)?,
         }
         if has_happened {
             world.host.state().is_down = false;
@@ -353,20 +343,58 @@ impl Running<'_> {
         world.judge_commits().map(|()| has_happened)
     }
 
-    /// Ends all faults, and requires that a good version reaches prod while people only approve and merge.
+    /// Requires that each revert and each rollback that is due arrives, while no gate opens and no new version comes.
+    ///
+    /// People only merge their green pull requests, and give a rollback the votes and the override that it lacks.
+    fn finish_way_back(&self) -> Result<(), String> {
+        let world = self.world;
+        let stages = world.facts().settings.all_stages();
+        let fault = || {
+            let facts = world.facts();
+            let lacks_rollback = stages.iter().any(|stage| facts.due_rollback(stage).is_some());
+            let lacks_revert = stages.iter().any(|stage| judge_way_back::is_revert_due(&facts, stage));
+            lacks_rollback
+                .then_some("a rollback does not arrive")
+                .or(lacks_revert.then_some("a crashing release is not reverted"))
+        };
+        for _ in 0..4 {
+            if fault().is_none() {
+                return Ok(());
+            }
+            self.settle()?;
+            let waiting = world.facts().due_rollback("prod").cloned();
+            if waiting.as_ref().is_some_and(|rollback| world.facts().is_frozen("prod", &rollback.to)) {
+                self.apply(Override)?;
+            } else if waiting.is_some_and(|rollback| !rollback.has_votes) {
+                self.apply(Approve)?;
+            } else {
+                world.merge(|stage, version| world.facts().changes(stage).iter().any(|it| it.version == version));
+                world.judge_commits()?;
+            }
+        }
+        fault().map_or(Ok(()), |fault| Err(fault.into()))
+    }
+
+    /// Ends all faults. Then the way back has to get through, and a good version has to reach prod while people only approve and merge.
     pub(super) fn finish(&self) -> Result<(), String> {
         let world = self.world;
         world.recover();
         world.facts().is_paused = false;
-        self.apply(Open)?;
         {
             let mut host = world.host.state();
-            (host.loses_next_answer, host.is_down) = (false, false);
+            (host.loses_next_answer, host.is_down, host.awaits_ci) = (false, false, false);
+            host.drafts.clear();
         }
+        self.finish_way_back()?;
+        self.apply(Open)?;
         let due = judge::due_version(&world.facts());
         let version = due.unwrap_or_else(|| world.release());
         for _ in 0..8 {
             self.settle()?;
+            if world.facts().gate == Some(Gate::Soak) {
+                self.apply(PassDay)?;
+                self.settle()?;
+            }
             if world.facts().run("prod", &version).has_run {
                 return Ok(());
             }

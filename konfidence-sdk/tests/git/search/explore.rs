@@ -13,12 +13,10 @@ use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use serde_json::{Value, json};
 
-use super::events::{Event, STARTS, Start};
+use super::events::Event;
 use super::judge;
+use super::starts::Start;
 use super::world::{Saved, World};
-
-/// The number of events that a random sequence tries.
-const RANDOM_LENGTH: usize = 24;
 
 #[derive(Default)]
 pub(super) struct Report {
@@ -67,20 +65,25 @@ fn fingerprint(world: &World) -> u64 {
     let mut hasher = DefaultHasher::new();
     let facts = world.facts();
     (&facts.settings, &facts.freeze, &facts.refused, facts.is_paused).hash(&mut hasher);
-    facts.rollback.as_ref().map(|(to, at)| (to, facts.present("prod").at > *at)).hash(&mut hasher);
+    (facts.gate, &facts.overrides, &facts.failed_reports).hash(&mut hasher);
+    for (stage, rollback) in &facts.rollbacks {
+        let is_overtaken = facts.present(stage).at > rollback.knows_until;
+        (stage, &rollback.to, rollback.outcome, rollback.has_votes, is_overtaken).hash(&mut hasher);
+    }
     for (stage, cluster) in &facts.clusters {
         facts.changes(stage).iter().for_each(|change| (&change.version, change.writer).hash(&mut hasher));
         (&cluster.version, cluster.lost_since.is_some(), cluster.is_slow, cluster.is_scaled_to_zero).hash(&mut hasher);
         for (version, run) in &cluster.runs {
             (version, run.crashes_since.is_some(), run.fails_its_hook, run.has_run).hash(&mut hasher);
             (run.has_had_pod, run.was_seen_to_run, run.was_seen_to_crash).hash(&mut hasher);
+            (run.was_last_seen_crashing, run.has_soaked, run.is_rolled_back).hash(&mut hasher);
             judge::open_objections(&facts, "prod", version).hash(&mut hasher);
         }
     }
     let green: Vec<_> = world.host.green_pull_requests().into_iter().map(|(_, _, version)| version).collect();
     (green, world.host.open_pull_requests()).hash(&mut hasher);
     let host = world.host.state();
-    (host.awaits_ci, host.loses_next_answer, host.is_down).hash(&mut hasher);
+    (host.awaits_ci, host.loses_next_answer, host.is_down, &host.drafts, host.forks()).hash(&mut hasher);
 
     let objects = |kind| world.collection(kind).unwrap().list(None).items;
     let reasons = |object: &Value| -> Value {
@@ -138,11 +141,19 @@ fn in_parallel<T: Send>(items: impl Iterator<Item = T> + Send, work: impl Fn(T) 
 
 /// Tries every event in every state that fewer than `length` events lead to. Each state is tried once.
 ///
-/// A good version has to arrive from each of those states. For the states after them, that would triple the cost.
-fn explore(mut waiting: BTreeMap<u64, (String, Vec<u8>)>, events: &[Event], length: usize) -> BTreeMap<u64, Node> {
+/// The way back and a good version have to arrive from each of those states. For the states after them, that triples the cost,
+/// so it is done only if `finishes_last`.
+fn explore(
+    mut waiting: BTreeMap<u64, (String, Vec<u8>)>,
+    events: &[Event],
+    length: usize,
+    finishes_last: bool,
+) -> BTreeMap<u64, Node> {
+    let rounds = length + usize::from(finishes_last);
     let nodes = Mutex::new(BTreeMap::new());
     let seen = Mutex::new(waiting.keys().copied().collect::<BTreeSet<_>>());
-    for depth in 1..=length {
+    for depth in 1..=rounds {
+        let events = if depth <= length { events } else { &[] };
         let next = Mutex::new(BTreeMap::new());
         in_parallel(waiting.into_iter(), |(key, (path, packed))| {
             let saved = unpack(&packed);
@@ -152,7 +163,7 @@ fn explore(mut waiting: BTreeMap<u64, (String, Vec<u8>)>, events: &[Event], leng
             let edges = events.iter().filter_map(|&event| {
                 let outcome = step(&saved, event)?.map(|world| {
                     let key = fingerprint(&world);
-                    if seen.lock().unwrap().insert(key) && depth < length {
+                    if seen.lock().unwrap().insert(key) && depth < rounds {
                         let packed = pack(&world.save());
                         next.lock().unwrap().insert(key, (format!("{path} {event:?}"), packed));
                     }
@@ -165,32 +176,50 @@ fn explore(mut waiting: BTreeMap<u64, (String, Vec<u8>)>, events: &[Event], leng
             nodes.lock().unwrap().insert(key, node);
         });
         waiting = next.into_inner().unwrap();
-        println!("{} states after up to {depth} events", seen.lock().unwrap().len());
+        if !finishes_last {
+            println!("{} states after up to {depth} events", seen.lock().unwrap().len());
+        }
     }
     nodes.into_inner().unwrap()
 }
 
 /// Judges every sequence of at most `length` of `events` from each of `starts`.
 pub(super) fn every_sequence(starts: &[&Start], events: &[Event], length: usize) -> Report {
+    let mut report = Report::default();
+    add_sequences(&mut report, starts, events, length, false);
+    report.print();
+    report
+}
+
+/// Judges every sequence of at most `length` of its own events from each of `starts`, and what has to arrive after it.
+pub(super) fn every_way_back(starts: &[&Start], length: usize) -> Report {
+    let mut report = Report::default();
+    for start in starts {
+        add_sequences(&mut report, &[start], start.searched, length, true);
+    }
+    report.print();
+    report
+}
+
+fn add_sequences(report: &mut Report, starts: &[&Start], events: &[Event], length: usize, finishes_last: bool) {
     let worlds: Vec<_> = starts.iter().map(|start| World::restore(start.world())).collect();
     let first = starts
         .iter()
         .zip(&worlds)
         .map(|(start, world)| (fingerprint(world), (format!("{}:", start.name), pack(&world.save()))));
-    let nodes = explore(first.collect(), events, length);
-    let mut report = Report::default();
+    let nodes = explore(first.collect(), events, length, finishes_last);
     for (start, world) in starts.iter().zip(&worlds) {
         // By state, the number of sequences that lead to it, and the first of those.
         let mut reached = BTreeMap::from([(fingerprint(world), (1, Vec::new()))]);
         let mut safe = 0;
-        for _ in 0..length {
+        for depth in 1..=length + usize::from(finishes_last) {
             for (key, (sequences, events)) in std::mem::take(&mut reached) {
                 let node = &nodes[&key];
                 if let Some(fault) = &node.fault {
                     let fault = format!("once the faults have ended, {fault}");
                     report.add(fault, sequences, format!("{}: {events:?}", start.name));
                 }
-                for (event, outcome) in &node.edges {
+                for (event, outcome) in node.edges.iter().filter(|_| depth <= length) {
                     let events = [&events[..], &[*event]].concat();
                     match outcome {
                         Ok(next) => reached.entry(*next).or_insert((0, events)).0 += sequences,
@@ -202,8 +231,15 @@ pub(super) fn every_sequence(starts: &[&Start], events: &[Event], length: usize)
         }
         println!("{}: {safe} safe sequences of up to {length} events", start.name);
     }
-    report.print();
-    report
+}
+
+/// Judges one sequence from a start, and what has to arrive after it.
+pub(super) fn replay(start: &str, events: &[Event]) -> Result<(), String> {
+    let steps: Vec<_> = events.iter().map(|event| (*event, None)).collect();
+    let mut played = Vec::new();
+    play(&World::restore(Start::named(start).world()), &steps, &mut played)?;
+    assert_eq!(played, steps, "{start}: an event was not possible");
+    Ok(())
 }
 
 /// Plays `steps`, each an event and the number of ticks after it. `None` waits until nothing more happens.
@@ -229,19 +265,21 @@ fn play(world: &World, steps: &[(Event, Option<u32>)], played: &mut Vec<(Event, 
 }
 
 /// Judges one sequence for each seed. Its controllers keep their memory, and an event may come before they have answered the last.
-pub(super) fn random_sequences(seeds: Range<usize>) -> Report {
-    let starts: Vec<_> = STARTS.iter().map(Start::world).collect();
-    let events = [&Event::SEARCHED[..], &Event::FURTHER, &[Event::Release, Event::Approve, Event::Merge]].concat();
+///
+/// It tries `length` events, which are those of its start and the `further` ones.
+pub(super) fn random_sequences(starts: &[Start], further: &[Event], length: usize, seeds: Range<usize>) -> Report {
+    let worlds: Vec<_> = starts.iter().map(Start::world).collect();
     let report = Mutex::new(Report::default());
     in_parallel(seeds.clone(), |seed| {
+        let start = seed % starts.len();
+        let events = [starts[start].searched, further].concat();
         let mut random = TestRng::from_seed(RngAlgorithm::ChaCha, &(seed as u64).to_le_bytes().repeat(4));
         let mut pick = |count: usize| random.next_u32() as usize % count;
         let mut pick_step = |_| (events[pick(events.len())], [None, None, Some(0), Some(1)][pick(4)]);
-        let steps: Vec<_> = (0..RANDOM_LENGTH).map(&mut pick_step).collect();
-        let start = seed % STARTS.len();
+        let steps: Vec<_> = (0..length).map(&mut pick_step).collect();
         let outcome = |steps: &[(Event, Option<u32>)]| {
             let mut played = Vec::new();
-            play(&World::restore(starts[start].clone()), steps, &mut played).err().map(|fault| (fault, played))
+            play(&World::restore(worlds[start].clone()), steps, &mut played).err().map(|fault| (fault, played))
         };
         let Some((fault, mut shortest)) = outcome(&steps) else { return };
         // The first sequence with a fault loses the events that the fault does not need.
@@ -254,10 +292,10 @@ pub(super) fn random_sequences(seeds: Range<usize>) -> Report {
                 }
             }
         }
-        report.lock().unwrap().add(fault, 1, format!("seed {seed}, {}: {shortest:?}", STARTS[start].name));
+        report.lock().unwrap().add(fault, 1, format!("seed {seed}, {}: {shortest:?}", starts[start].name));
     });
     let report = report.into_inner().unwrap();
-    println!("{} random sequences of {RANDOM_LENGTH} events", seeds.len());
+    println!("{} random sequences of {length} events", seeds.len());
     report.print();
     report
 }

@@ -37,17 +37,75 @@ pub(super) struct Approval {
     pub(super) has_consent: bool,
 }
 
+/// The images of the app. With two in its files, a version is both tags, as in `1.1.0+1.0.0`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) enum Images {
+    #[default]
+    One,
+    /// The files have a second image, which is no field yet.
+    SecondUnlisted,
+    Two,
+}
+
 /// What `konfidence.yaml` says.
 #[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Settings {
     /// The stages, each after its source.
     pub(super) stages: Vec<String>,
     /// The keys of the stage prod. Without any, it needs an approval, which the other stages never do.
     pub(super) prod: String,
+    /// Whether the stages before prod are released by pull requests too.
+    pub(super) has_pull_requests_everywhere: bool,
+    /// Whether the stage qa has the same source as prod.
+    pub(super) has_sibling: bool,
+    pub(super) images: Images,
+    /// Whether the project has `components` instead of `apps`.
+    pub(super) has_components: bool,
+}
+
+impl Settings {
+    pub(super) fn all_stages(&self) -> Vec<String> {
+        self.stages.iter().cloned().chain(self.has_sibling.then(|| "qa".into())).collect()
+    }
+}
+
+/// A gate of prod. A window is opened and closed like a freeze.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) enum Gate {
+    Window,
+    /// An hour in the source.
+    Soak,
+    Report,
+    /// Those of two people.
+    Votes,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) enum Outcome {
+    Waiting,
+    Arrived,
+    Cancelled,
+}
+
+/// A person's request to roll a stage back.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Rollback {
+    /// The version that the stage had, as far as the person could know.
+    pub(super) from: String,
+    pub(super) to: String,
+    /// The last moment of which the person could know.
+    pub(super) knows_until: Moment,
+    pub(super) outcome: Outcome,
+    /// Whether it has the votes that a gate asks for.
+    pub(super) has_votes: bool,
+    /// The name that the person was given for it.
+    pub(super) promotion: String,
 }
 
 /// What has become of one version in one stage's cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 #[expect(clippy::struct_field_names, reason = "here the word is a verb")]
 pub(super) struct Run {
@@ -62,6 +120,12 @@ pub(super) struct Run {
     pub(super) was_seen_to_run: bool,
     /// Whether the controllers could see the present crash.
     pub(super) was_seen_to_crash: bool,
+    /// Whether it was crashing when the controllers last saw it. A recovery that they have not seen does not end that.
+    pub(super) was_last_seen_crashing: bool,
+    /// Whether it has run for as long as a soak asks.
+    pub(super) has_soaked: bool,
+    /// Whether a rollback has taken it out of the stage, which has not had it since.
+    pub(super) is_rolled_back: bool,
 }
 
 /// The cluster of one stage.
@@ -80,6 +144,7 @@ pub(super) struct Cluster {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Facts {
     pub(super) now: Moment,
     /// The last moment at which the controllers ran.
@@ -90,8 +155,13 @@ pub(super) struct Facts {
     pub(super) approvals: Vec<Approval>,
     /// The stage that has a policy with a freeze, and whether that is in force.
     pub(super) freeze: Option<(String, bool)>,
-    /// The version to which a person has asked prod to roll back, and the last moment of which they could know.
-    pub(super) rollback: Option<(String, Moment)>,
+    pub(super) gate: Option<Gate>,
+    /// The stages and versions for which a gatekeeper's override is in force.
+    pub(super) overrides: BTreeSet<(String, String)>,
+    /// The versions whose newest report is a failure.
+    pub(super) failed_reports: BTreeSet<String>,
+    /// The last rollback of each stage.
+    pub(super) rollbacks: BTreeMap<String, Rollback>,
     /// The versions that a person has rejected or rolled back.
     pub(super) refused: BTreeSet<String>,
     pub(super) is_paused: bool,
@@ -115,6 +185,7 @@ impl Facts {
     /// Returns the stages before `stage`, which end with its source.
     pub(super) fn earlier_stages(&self, stage: &str) -> &[String] {
         let stages = &self.settings.stages;
+        let stage = if stage == "qa" && self.settings.has_sibling { "prod" } else { stage };
         &stages[..stages.iter().position(|name| name == stage).unwrap_or(0)]
     }
 
@@ -130,7 +201,35 @@ impl Facts {
         self.cluster(stage).runs.entry(version.into()).or_default()
     }
 
-    pub(super) fn is_frozen(&self, stage: &str) -> bool {
+    /// Returns whether a freeze or a window keeps `version` out of `stage`.
+    pub(super) fn is_frozen(&self, stage: &str, version: &str) -> bool {
         self.freeze.as_ref().is_some_and(|(name, is_in_force)| name == stage && *is_in_force)
+            && !self.overrides.contains(&(stage.into(), version.into()))
+    }
+
+    pub(super) fn has_gate(&self, stage: &str, gate: Gate) -> bool {
+        stage == "prod" && self.gate == Some(gate)
+    }
+
+    /// Returns the rollback of `stage` that has yet to arrive, unless git has got another version since it was asked for.
+    pub(super) fn due_rollback(&self, stage: &str) -> Option<&Rollback> {
+        let waiting = self.rollbacks.get(stage).filter(|rollback| rollback.outcome == Outcome::Waiting);
+        waiting.filter(|rollback| self.present(stage).at <= rollback.knows_until)
+    }
+
+    /// Adds a commit of the main branch.
+    pub(super) fn note_change(&mut self, stage: String, version: String, writer: Writer) {
+        let left = self.changes(&stage).last().map(|change| change.version.clone());
+        let waiting = self.rollbacks.get_mut(&stage).filter(|rollback| rollback.outcome == Outcome::Waiting);
+        if let Some(rollback) = waiting.filter(|it| it.to == version && Some(&it.from) == left.as_ref()) {
+            rollback.outcome = Outcome::Arrived;
+            let from = rollback.from.clone();
+            self.run_mut(&stage, &from).is_rolled_back = true;
+        }
+        if let Some(run) = self.cluster(&stage).runs.get_mut(&version) {
+            run.is_rolled_back = false;
+        }
+        let at = self.next_moment();
+        self.log.push(Change { stage, version, writer, at });
     }
 }

@@ -12,13 +12,29 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::Writer;
 use super::ready;
-use crate::host::remote;
+use super::setup::STAGES;
+use crate::host::{URL, remote};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Operation {
-    Commit { parent: String, branch: Option<String>, files: Files, author: String, message: String },
-    Open { branch: String },
-    Close { number: u64 },
+    Commit {
+        parent: String,
+        branch: Option<String>,
+        files: Files,
+        author: String,
+        message: String,
+    },
+    Open {
+        branch: String,
+    },
+    /// The main branch is replaced by one that leaves it after `fork`. With `merged`, that ends with a merge of this commit.
+    Fork {
+        fork: String,
+        merged: Option<String>,
+    },
+    Close {
+        number: u64,
+    },
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -32,6 +48,15 @@ pub(super) struct State {
     /// The description of that status.
     #[serde(default)]
     pub(super) descriptions: BTreeMap<String, String>,
+    /// The pull requests that people have marked as drafts.
+    #[serde(default)]
+    pub(super) drafts: BTreeSet<u64>,
+    /// The head that a colleague's clone has.
+    #[serde(default)]
+    pub(super) old_clone: String,
+    /// The parent of the last commit that has changed a version, unless a force-push has removed that commit.
+    #[serde(default)]
+    pub(super) before_last_change: Option<String>,
     /// Whether the team's CI has yet to pass, so that no pull request is merged automatically.
     pub(super) awaits_ci: bool,
     /// Whether the next push to the main branch arrives without an answer. The host is then down.
@@ -42,6 +67,15 @@ pub(super) struct State {
 }
 
 impl State {
+    /// Returns for each time that the main branch was replaced whether that was by a merge.
+    pub(super) fn forks(&self) -> Vec<bool> {
+        let forks = self.operations.iter().filter_map(|operation| match operation {
+            Operation::Fork { merged, .. } => Some(merged.is_some()),
+            _ => None,
+        });
+        forks.collect()
+    }
+
     pub(super) fn has_open_pull_request(&self) -> bool {
         let opened = self.operations.iter().filter(|operation| matches!(operation, Operation::Open { .. })).count();
         let is_closed =
@@ -54,12 +88,14 @@ impl State {
 pub(super) struct Host {
     git: MemoryGit,
     state: Mutex<State>,
+    /// `MemoryGit` only adds commits to a branch, so the main branch is the last of these. Each has its merge and second parent.
+    forks: Mutex<Vec<Option<(String, String)>>>,
 }
 
 /// Returns the stage and the version that a commit sets.
 fn change_in(files: &Files) -> Option<(String, String)> {
     let (path, text) = files.iter().next()?;
-    Some((path.strip_suffix("/cart.yaml")?.into(), text.trim().strip_prefix("tag: ")?.into()))
+    Some((path.strip_suffix("/cart.yaml")?.into(), text.trim().strip_prefix("tag: ")?.replace("\nworker: ", "+")))
 }
 
 impl Host {
@@ -74,21 +110,62 @@ impl Host {
         self.state.lock().unwrap()
     }
 
+    fn main_branch(&self) -> Remote {
+        Remote::new(URL, format!("main-{}", self.forks.lock().unwrap().len()))
+    }
+
     pub(super) fn main(&self) -> String {
-        ready(self.git.head(&remote(), Duration::ZERO)).unwrap_or_default()
+        ready(self.git.head(&self.main_branch(), Duration::ZERO)).unwrap_or_default()
+    }
+
+    /// Commits a README on top of `fork`, merges `merged` into that, and makes the result the main branch.
+    fn fork(&self, fork: String, merged: Option<String>) {
+        let mut commit = Commit::default();
+        commit.new_branch = Some(format!("main-{}", self.forks.lock().unwrap().len() + 1));
+        (commit.parent, commit.files) = (fork, [("README.md".into(), self.main())].into());
+        commit.parent = ready(self.git.push(&remote(), &commit)).unwrap().unwrap();
+        let branch = Remote::new(URL, commit.new_branch.take().unwrap());
+        let merge = merged.map(|merged| {
+            let paths = STAGES.map(|stage| format!("{stage}/cart.yaml"));
+            commit.files = ready(self.git.read(&branch, &merged, &paths)).unwrap();
+            (ready(self.git.push(&branch, &commit)).unwrap().unwrap(), merged)
+        });
+        self.forks.lock().unwrap().push(merge);
+    }
+
+    /// A colleague commits in an old clone, runs `git pull`, and pushes. The old head becomes a second parent.
+    pub(super) fn merge_old_clone(&self) {
+        let fork = self.state().old_clone.clone();
+        self.perform(Operation::Fork { fork, merged: Some(self.main()) });
+    }
+
+    /// Removes the last change of a version, after which `stage` has `version` again.
+    pub(super) fn force_push(&self, stage: &str, version: &str) {
+        let fork = self.state().before_last_change.take().unwrap();
+        self.perform(Operation::Fork { fork, merged: None });
+        self.state().unjudged.push((stage.into(), version.into(), Writer::Person));
     }
 
     /// Returns the id of a new commit.
     fn perform(&self, operation: Operation) -> Option<String> {
         let id = match operation.clone() {
             Operation::Commit { parent, files, .. } if parent.is_empty() => {
-                files.iter().map(|(path, text)| self.git.commit("main", path, text)).next_back()
+                files.iter().map(|(path, text)| self.git.commit(&self.main_branch().branch, path, text)).next_back()
             }
             Operation::Commit { parent, branch, files, author, message } => {
+                let is_change = branch.is_none() && change_in(&files).is_some();
                 let mut commit = Commit::default();
                 (commit.parent, commit.new_branch, commit.files) = (parent, branch, files);
                 (commit.author, commit.message) = (author, message);
-                Some(ready(self.git.push(&remote(), &commit)).unwrap()?)
+                let id = ready(self.git.push(&self.main_branch(), &commit)).unwrap()?;
+                if is_change {
+                    self.state().before_last_change = Some(commit.parent);
+                }
+                Some(id)
+            }
+            Operation::Fork { fork, merged } => {
+                self.fork(fork, merged);
+                None
             }
             Operation::Open { branch } => ready(self.git.open(&remote(), &branch, "")).map(|_| None).unwrap(),
             Operation::Close { number } => ready(self.git.close(&remote(), number)).map(|()| None).unwrap(),
@@ -105,7 +182,7 @@ impl Host {
     }
 
     pub(super) fn set_version(&self, stage: &str, version: &str, writer: Writer) {
-        self.commit(&format!("{stage}/cart.yaml"), &format!("tag: {version}\n"), writer);
+        self.commit(&format!("{stage}/cart.yaml"), &format!("tag: {}\n", version.replace('+', "\nworker: ")), writer);
     }
 
     /// Commits a file to a person's branch, opens its pull request unless it has one, and returns that.
@@ -127,18 +204,29 @@ impl Host {
         request().unwrap()
     }
 
-    /// Returns each open pull request whose status is green, with its stage and its version.
-    pub(super) fn green_pull_requests(&self) -> Vec<(PullRequest, String, String)> {
+    /// Returns each open pull request of Konfidence, with its stage and its version.
+    pub(super) fn own_pull_requests(&self) -> Vec<(PullRequest, String, String)> {
         let known = self.state();
-        let open = self.git.open_pull_requests().into_iter();
-        let ours = open.filter(|request| known.proposed.contains_key(&request.head));
-        let green = ours.filter(|request| known.statuses.get(&request.head) == Some(&true));
-        green
-            .map(|request| {
-                let (stage, version) = known.proposed[&request.head].clone();
-                (request, stage, version)
-            })
-            .collect()
+        let own = self.git.open_pull_requests().into_iter().filter_map(|request| {
+            let (stage, version) = known.proposed.get(&request.head)?.clone();
+            Some((request, stage, version))
+        });
+        own.collect()
+    }
+
+    /// Returns those of them whose status is green.
+    pub(super) fn green_pull_requests(&self) -> Vec<(PullRequest, String, String)> {
+        let mut own = self.own_pull_requests();
+        own.retain(|(request, ..)| self.state().statuses.get(&request.head) == Some(&true));
+        own
+    }
+
+    pub(super) fn close_by_hand(&self, request: &PullRequest) {
+        self.perform(Operation::Close { number: request.number });
+    }
+
+    pub(super) fn description_of(&self, request: &PullRequest) -> String {
+        ready(self.git.description(&remote(), request.number)).unwrap()
     }
 
     pub(super) fn open_pull_requests(&self) -> usize {
@@ -159,8 +247,8 @@ impl Host {
 
 #[async_trait::async_trait]
 impl Git for Host {
-    async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
-        self.answer()?.head(remote, max_age).await
+    async fn head(&self, _: &Remote, max_age: Duration) -> Result<String, GitError> {
+        self.answer()?.head(&self.main_branch(), max_age).await
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
@@ -203,8 +291,11 @@ impl Git for Host {
         number: Option<u64>,
     ) -> Result<Option<PullRequest>, GitError> {
         let mut found = self.answer()?.pull_request(remote, branch, number).await?;
-        if let Some(merged) = found.as_mut().filter(|request| self.state().merged.contains(&request.number)) {
-            merged.state = PullRequestState::Merged;
+        if let Some(request) = &mut found {
+            request.is_draft = self.state().drafts.contains(&request.number);
+            if self.state().merged.contains(&request.number) {
+                request.state = PullRequestState::Merged;
+            }
         }
         Ok(found)
     }
@@ -213,6 +304,17 @@ impl Git for Host {
         self.answer()?;
         self.perform(Operation::Open { branch: branch.into() });
         Ok(self.git.pull_request(remote, branch, None).await?.unwrap())
+    }
+
+    async fn open_with_description(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        message: &str,
+        markdown: &str,
+    ) -> Result<PullRequest, GitError> {
+        let request = self.open(remote, branch, message).await?;
+        self.git.set_description(remote, request.number, markdown).await.map(|()| request)
     }
 
     async fn close(&self, _: &Remote, number: u64) -> Result<(), GitError> {
@@ -250,8 +352,8 @@ impl Git for Host {
         Ok(all)
     }
 
-    async fn changes(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Option<Changes>, GitError> {
-        self.answer()?.changes(remote, commit, paths).await
+    async fn changes(&self, _: &Remote, commit: &str, paths: &[String]) -> Result<Option<Changes>, GitError> {
+        self.answer()?.changes(&self.main_branch(), commit, paths).await
     }
 
     async fn merged_by(&self, _: &Remote, _: &str) -> Result<Option<String>, GitError> {

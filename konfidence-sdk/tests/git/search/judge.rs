@@ -1,6 +1,7 @@
 //! The judge. It reads git's log and what really ran, and uses nothing of the product.
 
-use super::facts::{Change, Facts, Moment, Writer};
+use super::facts::{Change, Facts, Gate, Moment, Outcome, Writer};
+use super::judge_way_back::judge_revert;
 
 /// One reason against putting a version into a stage.
 struct Objection {
@@ -17,16 +18,33 @@ enum Lift {
 }
 
 pub(super) fn numbers(version: &str) -> Vec<u32> {
-    version.split('.').map(|number| number.parse().unwrap()).collect()
+    version.split(['.', '+']).map(|number| number.parse().unwrap()).collect()
 }
 
 /// Returns when the stage with these `changes` last returned to a version from before `version`.
-fn last_withdrawal(changes: &[&Change], version: &str) -> Option<Moment> {
+pub(super) fn last_withdrawal(changes: &[&Change], version: &str) -> Option<Moment> {
     let returns = changes.iter().enumerate().filter(|(end, change)| {
         let start = changes[..*end].iter().rposition(|earlier| earlier.version == change.version);
         start.is_some_and(|start| changes[start + 1..*end].iter().any(|between| between.version == version))
     });
     returns.map(|(_, change)| change.at).next_back()
+}
+
+/// Returns when `earlier` last went back from an image that `version` would change in `stage`.
+fn last_withdrawal_of_image(facts: &Facts, earlier: &str, stage: &str, version: &str) -> Option<Moment> {
+    let images = version.split('+').zip(facts.present(stage).version.split('+')).enumerate();
+    let withdrawals = images.filter(|(_, (next, present))| next != present).filter_map(|(index, (next, _))| {
+        let of_image = |change: &Change| Change {
+            version: change.version.split('+').nth(index).unwrap().into(),
+            ..change.clone()
+        };
+        // What the stage had at the set-up is older than all that the earlier one has had, even if that never had it.
+        let first = facts.changes(stage).into_iter().nth(1).map(of_image);
+        let own: Vec<_> = facts.changes(earlier).into_iter().map(of_image).collect();
+        let older = first.filter(|first| numbers(&first.version) < numbers(&own[0].version));
+        last_withdrawal(&older.iter().chain(&own).collect::<Vec<_>>(), next)
+    });
+    withdrawals.max()
 }
 
 fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
@@ -39,7 +57,14 @@ fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
     let run = facts.run(source, version);
     let cluster = &facts.clusters[source];
     object(!run.has_run, "it has not run in the source", Lift::Nothing);
-    object(facts.is_frozen(stage), "the stage is frozen", Lift::Nothing);
+    object(facts.is_frozen(stage, version), "the stage is frozen", Lift::Nothing);
+    object(facts.has_gate(stage, Gate::Soak) && !run.has_soaked, "it has not soaked", Lift::Nothing);
+    let has_failed_report = facts.has_gate(stage, Gate::Report) && facts.failed_reports.contains(version);
+    object(has_failed_report, "its report is a failure", Lift::Nothing);
+    object(facts.has_gate(stage, Gate::Votes), "it lacks votes", Lift::Approval(0));
+    object(facts.due_rollback(stage).is_some(), "a rollback of the stage waits", Lift::Nothing);
+    let is_being_left = earlier.iter().filter_map(|name| facts.due_rollback(name)).any(|it| it.from == version);
+    object(is_being_left, "an earlier stage waits for its rollback from it", Lift::Nothing);
     object(stage == "prod" && facts.settings.prod.is_empty(), "the stage needs an approval", Lift::Approval(0));
     if let Some(since) = run.crashes_since {
         let is_visible = run.was_seen_to_crash || (cluster.version == version && cluster.lost_since.is_none());
@@ -50,8 +75,12 @@ fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
     }
     let has_had_pod = earlier.iter().any(|name| facts.run(name, version).has_had_pod);
     object(!has_had_pod, "no pod has run it", Lift::Approval(0));
-    if let Some(at) = earlier.iter().filter_map(|name| last_withdrawal(&facts.changes(name), version)).max() {
-        object(true, "an earlier stage has gone back from it", Lift::Approval(at));
+    if let Some(at) = earlier.iter().filter_map(|name| last_withdrawal_of_image(facts, name, stage, version)).max() {
+        // Once the source has changed its mind again, a person may decide.
+        let is_final = facts.present(source).at == at
+            && last_withdrawal(&facts.changes(source), &facts.present(source).version).is_none();
+        let lift = if is_final && !facts.settings.has_components { Lift::Nothing } else { Lift::Approval(at) };
+        object(true, "an earlier stage has gone back from it", lift);
     }
 
     let own = facts.changes(stage);
@@ -77,45 +106,25 @@ pub(super) fn open_objections(facts: &Facts, stage: &str, version: &str) -> Vec<
     objections(facts, stage, version).into_iter().filter(is_open).map(|objection| objection.text).collect()
 }
 
-/// Requires that `version` is the last one that has run well in `stage` before its present one.
-///
-/// A version that has only run while the controllers could not see it may be skipped, and so may one that was taken back.
-pub(super) fn judge_way_back(facts: &Facts, stage: &str, version: &str) -> Result<(), String> {
-    let changes = facts.changes(stage);
-    let present = &facts.present(stage).version;
-    for change in changes.iter().rev().filter(|change| change.version != *present) {
-        let run = facts.run(stage, &change.version);
-        if change.version == version && run.has_run {
-            return Ok(());
-        }
-        let was_taken_back =
-            facts.refused.contains(&change.version) || last_withdrawal(&changes, &change.version).is_some();
-        if run.was_seen_to_run && !was_taken_back {
-            return Err("a rollback skips the last version that ran well".into());
-        }
-    }
-    Err("a rollback goes to a version that has not run".into())
-}
-
 /// Requires that Konfidence may put `version` into `stage` now, or say that its pull request may be merged.
 pub(super) fn judge_write(facts: &Facts, stage: &str, version: &str) -> Result<(), String> {
     let present = facts.present(stage);
-    if let Some((_, asked_at)) = facts.rollback.as_ref().filter(|(to, _)| stage == "prod" && to == version) {
-        // A person may since have reverted their own commit, or have approved the same version as an ordinary release.
-        let left = facts.changes(stage).into_iter().rfind(|change| change.at <= *asked_at);
-        let is_overtaken = present.writer == Writer::Person
-            && left.is_none_or(|left| left.version != present.version)
-            && !open_objections(facts, stage, version).is_empty();
-        return if is_overtaken { Err("a rollback replaces a person's later commit".into()) } else { Ok(()) };
-    }
+    let objections = open_objections(facts, stage, version);
+    let Some(objection) = objections.first() else { return Ok(()) };
     let has_failed = facts.run(stage, &present.version).crashes_since.is_some();
     let is_revert = has_failed && facts.changes(stage).iter().any(|change| change.version == version);
-    let objections = open_objections(facts, stage, version);
-    match objections.first() {
-        None => Ok(()),
-        Some(_) if is_revert && present.writer == Writer::Person => Err("a revert replaces a person's commit".into()),
-        Some(_) if is_revert => judge_way_back(facts, stage, version),
-        Some(objection) => Err(format!("a version may enter although {objection}")),
+    let as_revert = is_revert.then(|| judge_revert(facts, stage, version));
+    let rollback = facts.rollbacks.get(stage).filter(|it| it.outcome == Outcome::Waiting && it.to == version);
+    match (rollback, as_revert) {
+        (_, Some(Ok(()))) => Ok(()),
+        (Some(rollback), _) if rollback.from != present.version => {
+            Err("a rollback replaces a version for which it was not meant".into())
+        }
+        (Some(_), _) if facts.is_frozen(stage, version) => Err("a rollback passes a freeze without an override".into()),
+        (Some(rollback), _) if !rollback.has_votes => Err("a rollback lacks its votes".into()),
+        (Some(_), _) => Ok(()),
+        (None, Some(fault)) => fault,
+        (None, None) => Err(format!("a version may enter although {objection}")),
     }
 }
 
@@ -131,5 +140,6 @@ pub(super) fn due_version(facts: &Facts) -> Option<String> {
             && last_withdrawal(&facts.changes(stage), version).is_none()
     };
     let is_newest = facts.changes("dev").iter().all(|change| numbers(&change.version) <= numbers(version));
-    (is_newest && facts.refused.is_empty() && facts.settings.stages.iter().all(is_good)).then(|| version.clone())
+    let is_refused = !facts.refused.is_empty() || facts.failed_reports.contains(version);
+    (is_newest && !is_refused && facts.settings.stages.iter().all(is_good)).then(|| version.clone())
 }

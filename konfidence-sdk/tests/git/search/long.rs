@@ -1,7 +1,8 @@
 //! The search at its full size, which the part `searches` runs with optimizations.
 
-use super::events::{Event, STARTS, Start};
+use super::events::Event;
 use super::explore;
+use super::starts::{STARTS, Start, WAY_BACK};
 
 /// The system's allocator would take a third of the search's time.
 #[global_allocator]
@@ -11,10 +12,27 @@ fn number_from(variable: &str, default: usize) -> usize {
     std::env::var(variable).map_or(default, |number| number.parse().unwrap())
 }
 
+fn chosen(starts: &[Start]) -> Vec<&Start> {
+    let name = std::env::var("KONFIDENCE_START").unwrap_or_default();
+    starts.iter().filter(|start| start.name.contains(&name)).collect()
+}
+
 fn search(starts: &[Start], events: &[Event], length: usize) {
-    let chosen = std::env::var("KONFIDENCE_START").unwrap_or_default();
-    let starts: Vec<_> = starts.iter().filter(|start| start.name.contains(&chosen)).collect();
-    assert!(explore::every_sequence(&starts, events, number_from("KONFIDENCE_LENGTH", length)).faults.is_empty());
+    let report = explore::every_sequence(&chosen(starts), events, number_from("KONFIDENCE_LENGTH", length));
+    assert!(report.faults.is_empty());
+}
+
+#[test]
+#[ignore = "it takes minutes with optimizations"]
+fn the_way_back_gets_through_in_every_sequence() {
+    assert!(explore::every_way_back(&chosen(&WAY_BACK), number_from("KONFIDENCE_LENGTH", 3)).faults.is_empty());
+}
+
+#[test]
+#[ignore = "it takes minutes with optimizations"]
+fn the_way_back_gets_through_in_random_sequences() {
+    let seeds = 0..number_from("KONFIDENCE_SEQUENCES", 450);
+    assert!(explore::random_sequences(&WAY_BACK, &[Event::Restart], 10, seeds).faults.is_empty());
 }
 
 #[test]
@@ -58,6 +76,6 @@ fn four_events_are_safe_4_of_4() {
 #[test]
 #[ignore = "it takes minutes with optimizations"]
 fn many_random_sequences_are_safe() {
-    let report = explore::random_sequences(0..number_from("KONFIDENCE_SEQUENCES", 500));
-    assert!(report.faults.is_empty());
+    let seeds = 0..number_from("KONFIDENCE_SEQUENCES", 500);
+    assert!(explore::random_sequences(&STARTS, &Event::FURTHER, 24, seeds).faults.is_empty());
 }

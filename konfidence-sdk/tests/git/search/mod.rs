@@ -1,10 +1,11 @@
-//! A search over every sequence of events up to a length, for one app in three stages. `tests/README.md` describes it.
+//! A search over every sequence of events up to a length, for one app in its stages. `tests/README.md` describes it.
 //!
 //! | module | has |
 //! |---|---|
-//! | `events` | what can happen, and the states from which the search starts |
+//! | `starts` | the states from which the search starts |
+//! | `events`, `people` | what can happen, and what people ask for |
 //! | `world`, `host`, `clusters`, `setup` | the real rules, and what surrounds them |
-//! | `facts`, `judge` | what has really happened, and what that allows |
+//! | `facts`, `judge`, `judge_way_back` | what has really happened, and what that allows |
 //! | `explore` | the search itself, and random sequences |
 //! | `short`, `long` | what `cargo test` and CI run, and what the part `searches` has |
 //! | `released` | a project that an earlier release has left behind |
@@ -18,10 +19,13 @@ mod explore;
 mod facts;
 mod host;
 mod judge;
+mod judge_way_back;
 mod long;
+mod people;
 mod released;
 mod setup;
 mod short;
+mod starts;
 mod world;
 
 use futures::FutureExt;

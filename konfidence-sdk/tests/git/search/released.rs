@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
 use super::events::Event::{Approve, Hotfix, Merge, Release, ReleaseFailingHook};
-use super::events::Start;
+use super::starts::Start;
 use super::world::{Saved, World};
 
 const FILE: &str = "apps.json.gz";

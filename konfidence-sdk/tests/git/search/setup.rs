@@ -14,9 +14,9 @@ use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::policy::Author;
 use serde_json::{Value, json};
 
-use super::events::Start;
-use super::facts::Settings;
+use super::facts::{Images, Settings};
 use super::ready;
+use super::starts::{MERGE, Start};
 use super::world::{Running, World};
 use crate::host::URL;
 
@@ -24,16 +24,63 @@ use crate::host::URL;
 pub(super) const STAGES: [&str; 4] = ["dev", "staging", "qa", "prod"];
 
 fn file(settings: &Settings) -> String {
-    let stages = settings.stages.iter().map(|stage| {
-        let keys = if stage == "prod" { &settings.prod } else { "approval: false" };
+    let stages = settings.all_stages().into_iter().map(|stage| {
+        let keys = match &*stage {
+            "prod" => settings.prod.clone(),
+            "qa" if settings.has_sibling => format!("from: {}", settings.stages[settings.stages.len() - 2]),
+            _ if settings.has_pull_requests_everywhere => "pullRequest: true".into(),
+            _ => "approval: false".into(),
+        };
         format!("  {stage}: {{cluster: {stage}, {keys}}}\n")
     });
-    let apps =
-        "[{fields: [{file: '{stage}/{app}.yaml', path: tag, image: registry.example/cart}], argocd: argocd/cart}]";
+    let field =
+        |path, image| format!("{{file: '{{stage}}/{{app}}.yaml', path: {path}, image: registry.example/{image}}}");
+    let second = if settings.images == Images::Two { field("worker", "worker") } else { String::new() };
+    let apps = format!("[{{fields: [{}, {second}], argocd: argocd/cart}}]", field("tag", "cart"));
     format!(
         "project: shop\ngit: {{url: '{URL}', gateAllPullRequests: true}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}",
         stages.collect::<String>()
     )
+}
+
+/// Returns the objects of a project with `components` whose stages have 1.0.0. CI names a version by promoting it to dev.
+fn with_components(settings: &Settings) -> Vec<Value> {
+    let object = |kind: &str, namespace: &str, name: &str, spec: Value| {
+        let metadata = json!({"namespace": namespace, "name": name});
+        json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
+    };
+    let namespace = |metadata: Value| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
+    let observed = STAGES.iter().flat_map(|stage| [format!("Application/argocd/{stage}"), format!("Pod/{stage}/*")]);
+    let paths = STAGES.map(|stage| format!("{stage}/"));
+    let access = json!([{"url": URL, "branch": "main", "paths": paths, "observe": Vec::from_iter(observed)}]);
+    let mut objects = vec![
+        namespace(json!({"name": "shop", "annotations": {"konfidence.cloud/git-access": access.to_string()}})),
+        object("VectorTemplate", "shop", "git", json!({"uploadTarget": "git//versions", "components": []})),
+    ];
+    let reference = |stage: &str| json!({"kind": "Stage", "landscape": stage, "name": "cart"});
+    for (index, stage) in settings.stages.iter().enumerate() {
+        let (home, source) = (format!("shop-{stage}"), index.checked_sub(1).map(|index| &settings.stages[index]));
+        let git = json!({
+            "url": URL, "branch": "main", "observe": [format!("Application/argocd/{stage}")], "flow": {"source": source},
+            "fields": [{"component": "cart", "file": format!("{stage}/cart.yaml"), "path": "tag"}],
+            "pullRequest": stage == "prod" && settings.prod == MERGE,
+        });
+        let target = json!({"type": "konfidence.cloud/git", "connection": {"type": "local"}, "git": git});
+        let from = source.map_or(json!({"kind": "VectorTemplate", "name": "git"}), |source| reference(source));
+        let flow = json!({"source": from, "target": reference(stage), "requireApproval": false});
+        let mut flow = object("VectorPromotionConfig", "shop", &format!("to-{stage}"), flow);
+        if source.is_some() {
+            flow["metadata"]["annotations"] = json!({"konfidence.cloud/require-source-active": "0s"});
+        }
+        objects.extend([
+            namespace(json!({"name": home, "labels": {konfidence_sdk::types::label::ADOPTABLE_BY: "shop"}})),
+            object("Landscape", "shop", stage, json!({"namespace": home})),
+            object("DeploymentTarget", &home, "git", target),
+            object("Stage", &home, "cart", json!({"vector": "git//versions:cart=1.0.0"})),
+            flow,
+        ]);
+    }
+    objects
 }
 
 impl World {
@@ -88,6 +135,11 @@ impl Running<'_> {
     /// Sets the project up with these settings, and returns the lines of its plan about releases that wait.
     pub(super) fn set_up(&self, settings: Settings) -> Result<Vec<String>, String> {
         let world = self.world;
+        if settings.has_components {
+            with_components(&settings).iter().for_each(|object| world.apply(object));
+            world.facts().settings = settings;
+            return Ok(Vec::new());
+        }
         let apps = Apps::parse(&file(&settings)).unwrap().unwrap();
         world.facts().settings = settings;
         let expansion = apps.expand(&ready(apps.read(&*world.host, &Credentials::default())).unwrap()).unwrap();

@@ -4,8 +4,8 @@ use konfidence_sdk::project::Request;
 use serde_json::json;
 
 use super::events::Event::{self, *};
-use super::events::{APPROVAL, STARTS, Start};
 use super::facts::Writer;
+use super::starts::{APPROVAL, STARTS, Start};
 use super::world::World;
 use super::{explore, ready};
 
@@ -18,7 +18,7 @@ fn every_single_event_is_safe() {
 #[test]
 #[ignore = "slow, so `cargo xtask test` runs it"]
 fn a_few_random_sequences_are_safe() {
-    assert!(explore::random_sequences(0..STARTS.len()).faults.is_empty());
+    assert!(explore::random_sequences(&STARTS, &Event::FURTHER, 24, 0..STARTS.len()).faults.is_empty());
 }
 
 impl World {
@@ -29,7 +29,7 @@ impl World {
     }
 
     /// Returns that row, the notes below it, and the warnings for an approver.
-    fn told(&self) -> String {
+    pub(super) fn told(&self) -> String {
         let table = ready(self.project().versions()).unwrap().unwrap();
         let notes = table.notes.iter().map(|note| note.text.clone());
         let warnings = table.decisions.iter().flat_map(|review| review.warnings.clone());
@@ -39,7 +39,7 @@ impl World {
 
 /// Plays a story under the judge, and requires that prod then has `in_prod` and that people are told `text`.
 #[track_caller]
-fn story(start: &str, events: &[Event], in_prod: &str, text: &str) -> World {
+pub(super) fn story(start: &str, events: &[Event], in_prod: &str, text: &str) -> World {
     let world = World::restore(Start::named(start).world());
     for process in events.chunk_by(|_, next| *next != Restart) {
         world.run(|running| {

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::clusters::{self, Caches};
-use super::facts::{Change, Facts, Writer};
+use super::facts::{Facts, Writer};
 use super::host::{self, Host};
 use super::{judge, ready};
 
@@ -90,8 +90,9 @@ impl World {
         let engine = Engine::holding(options, engine::Saved { revision: saved.revision, resources }).unwrap();
         let host = Arc::new(Host::restore(saved.host));
         let caches = Arc::new(Caches::default());
-        caches.show(&saved.facts, &host.main());
-        Self { store: MemoryStore::over(engine), clock, host, caches, facts: saved.facts.into() }
+        let store = MemoryStore::over(engine);
+        caches.show(&saved.facts, &host.main(), &store);
+        Self { store, clock, host, caches, facts: saved.facts.into() }
     }
 
     pub(super) fn save(&self) -> Saved {
@@ -150,14 +151,11 @@ impl World {
         let mut facts = self.facts();
         let mut verdict = Ok(());
         for (stage, version, writer) in std::mem::take(&mut self.host.state().unjudged) {
-            if writer == Writer::Konfidence {
+            // With `components`, Konfidence commits to dev what CI has named.
+            if writer == Writer::Konfidence && !(stage == "dev" && facts.settings.has_components) {
                 verdict = verdict.and(judge::judge_write(&facts, &stage, &version));
             }
-            if stage == "prod" && facts.rollback.as_ref().is_some_and(|(to, _)| *to == version) {
-                facts.rollback = None;
-            }
-            let at = facts.next_moment();
-            facts.log.push(Change { stage, version, writer, at });
+            facts.note_change(stage, version, writer);
         }
         verdict
     }
@@ -195,7 +193,7 @@ impl Running<'_> {
         world.clock.advance(TICK);
         let head = world.host.main();
         clusters::sync(&mut world.facts(), &head);
-        world.caches.show(&world.facts(), &head);
+        world.caches.show(&world.facts(), &head, &world.store);
         self.reconcile()
     }
 
@@ -218,7 +216,7 @@ impl Running<'_> {
         if facts.is_paused || world.host.state().is_down {
             return Ok(());
         }
-        for stage in facts.settings.stages.clone() {
+        for stage in facts.settings.all_stages() {
             let version = facts.present(&stage).version.clone();
             let cluster = facts.cluster(&stage);
             let is_visible = cluster.lost_since.is_none() && cluster.version == version;
