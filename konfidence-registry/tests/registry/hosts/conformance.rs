@@ -54,7 +54,7 @@ pub(super) async fn run(git: &GitProgram, main: &Remote) {
     assert!(matches!(direct, Err(GitError::Rejected(_))), "{direct:?}");
 
     let first = propose(git, remote, "konfidence/first", FILES[0]).await;
-    let second = propose(git, remote, "konfidence/second", FILES[1]).await;
+    let mut outdated = commit_of(git, remote, FILES[1], "konfidence/second").await;
     for text in ["<!-- a -->\n\nfirst", "second"] {
         git.set_description(remote, first.number, text).await.unwrap();
         eventually(async || git.description(remote, first.number).await, |stored| stored == text).await;
@@ -71,9 +71,13 @@ pub(super) async fn run(git: &GitProgram, main: &Remote) {
     git.cancel_auto_merge(remote, &first).await.unwrap();
     git.comment(remote, first.number, "A comment").await.unwrap();
     show(&first, GatesStatus::open("open")).await;
-    show(&second, GatesStatus::open("open")).await;
     merge_until(&first, MergeOutcome::Merged).await;
 
+    // Gitea learns only some time after a merge that the other pull requests are behind, and merges them until then.
+    outdated.new_branch = Some("konfidence/second".into());
+    git.push(remote, &outdated).await.unwrap().unwrap();
+    let second = git.open(remote, "konfidence/second", &outdated.message).await.unwrap();
+    show(&second, GatesStatus::open("open")).await;
     merge_until(&second, MergeOutcome::Behind).await;
     git.update_branch(remote, &second).await.unwrap();
     let find = async || git.pull_request(remote, "konfidence/second", Some(second.number)).await.map(Option::unwrap);
