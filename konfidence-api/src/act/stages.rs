@@ -145,7 +145,8 @@ impl Performer<'_> {
             }
             StageOperation::RollBack { from, to, reason } => {
                 let request = self.request(reason).reviewed(from);
-                done(&self.project().roll_back(landscape, &stage.name, to.as_deref(), &request).await?.promotion)
+                let endorsed = self.project().roll_back(landscape, &stage.name, to.as_deref(), &request).await?;
+                Done { warnings: endorsed.warnings, ..done(&endorsed.promotion) }
             }
         })
     }

@@ -65,7 +65,7 @@ fn waits(table: &VersionTable, may_see_candidates: bool) -> Markup {
     for review in &table.decisions {
         items.push(BLOCKED.item(&html! {
             b { (review.stage) }
-            p { (review.title) " waits for approval." }
+            p { @if review.rollback.is_some() { "The rollback " } (review.title) " waits for approval." }
             @for warning in &review.warnings { div.toned.blocked { "Warning: " (warning) "." } }
         }));
     }

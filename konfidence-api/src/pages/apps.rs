@@ -145,8 +145,9 @@ fn next(call: &Call, next: &Next, decisions: &Decisions<'_>) -> Markup {
     html! {
         @match next.state {
             State::Failed => (FAILED.badge(&format!("{version} failed and was reverted"))),
+            State::Aborted if next.is_rollback => (PAUSED.badge(&format!("the rollback to {version} was aborted"))),
             State::Aborted => (PAUSED.badge(&format!("{version} was aborted"))),
-            state => { code title=(next.version) { "→ " (version) } (reviews::outward(next.link.as_ref(), &badge(state))) },
+            state => { code title=(next.version) { "→ " @if next.is_rollback { "rollback to " } (version) } (reviews::outward(next.link.as_ref(), &badge(state))) },
         }
         @if let Some(review) = next.promotion.as_deref().and_then(|name| decisions.get(name)) {
             a.button href=(here(call, &[("dialog", "approve"), ("of", &review.promotion)])) data-opens {

@@ -72,6 +72,10 @@ pub(super) fn outward(url: Option<&String>, text: &Markup) -> Markup {
     html! { @if let Some(url) = url.filter(|url| url.starts_with("https://")) { a.text href=(url) rel="noreferrer" target="_blank" { (text) } } @else { (text) } }
 }
 
+pub(super) fn rollback(review: &Review) -> Markup {
+    html! { @if let Some(rollback) = &review.rollback { p { b { "This is a rollback. " } (rollback) } } }
+}
+
 pub(super) fn warnings(all: &[String]) -> Markup {
     html! { @if !all.is_empty() {
         div.callout.blocked data-key="warnings" { (BLOCKED.shape()) ul.effects { @for warning in all { li { b { "Warning: " } (warning) "." } } } }
@@ -130,7 +134,7 @@ fn not_examined(review: &Review) -> Markup {
 
 pub(super) fn show(call: &Call, review: &Review) -> Markup {
     html! {
-        (warnings(&review.warnings))
+        (rollback(review)) (warnings(&review.warnings))
         section data-key="changes" {
             h3 { "What changes in " (review.stage) }
             (changes(review))
@@ -166,7 +170,7 @@ pub(super) async fn several(call: &Call, stages: &[LandscapeStage]) -> Answer<Di
                     b { (review.app) " to " (review.stage) }
                 }
                 @if let Some(why) = &can.because { p.dim { (super::text::sentence(why)) } }
-                (changes(review)) (warnings(&review.warnings)) (configuration(review)) (runs(&review.runs)) (not_examined(review))
+                (changes(review)) (rollback(review)) (warnings(&review.warnings)) (configuration(review)) (runs(&review.runs)) (not_examined(review))
             }
         }
         (note("comment", "Comment", false))

@@ -1,7 +1,7 @@
 //! The dialogs of a Stage. Each sends what it has shown, and stops offering its action when that changes (W64).
 
 use konfidence_sdk::policy::{RolloutState, StageGates};
-use konfidence_sdk::project::versions::internal::is_of_app;
+use konfidence_sdk::project::versions::internal::{in_git, is_of_app};
 use konfidence_sdk::types::Stage;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -146,7 +146,7 @@ async fn roll_back(call: &Call, stage: &Stage) -> Answer<Dialog> {
     let body = html! {
         @if let Some(to) = created["spec"]["vector"].as_str() {
             @if !is_of_app(stage) { section { h3 { "Back to" } (reference(to)) } }
-            (differences.section(from, to))
+            (differences.section(in_git(stage).as_ref().unwrap_or(from), to))
             (differences.of_application(stage, to, &Consent::NotAsked))
         }
         (effects([

@@ -46,6 +46,9 @@ struct NextVersion {
     /// Its open pull request.
     #[serde(skip_serializing_if = "Option::is_none")]
     link: Option<String>,
+    /// Whether it is the target of a rollback that git has yet to get.
+    #[serde(rename = "isRollback", default, skip_serializing_if = "std::ops::Not::not")]
+    is_rollback: bool,
 }
 
 /// Why something has failed or waits.
@@ -78,6 +81,17 @@ pub(super) struct Review {
     not_examined: Vec<String>,
     /// Null until the configuration has been compared.
     configuration: Option<ChangedConfiguration>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rollback: Option<RollbackReason>,
+}
+
+/// Who has asked for a rollback, and why.
+#[derive(JsonSchema)]
+struct RollbackReason {
+    /// Absent if a policy's watch has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by: Option<String>,
+    reason: String,
 }
 
 /// A component whose version changes.

@@ -116,6 +116,7 @@ pub(crate) fn lines(review: &Review) -> Vec<String> {
         lines.extend(change.link.iter().map(|link| format!("  source: {link}")));
     }
     lines.extend(lines.is_empty().then(|| format!("{}: {}", review.stage, review.title)));
+    lines.extend(review.rollback.iter().map(ToString::to_string));
     lines.extend(review.warnings.iter().map(|warning| format!("warning: {warning}")));
     lines.extend(
         review.runs.is_empty().then(|| "this version is not in the recorded history of any other stage".into()),

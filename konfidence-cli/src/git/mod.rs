@@ -6,6 +6,7 @@ pub(crate) mod checkout;
 pub(crate) mod follow;
 pub(crate) mod init;
 pub(crate) mod naming;
+pub(crate) mod rollback;
 pub(crate) mod setup;
 pub(crate) mod table;
 

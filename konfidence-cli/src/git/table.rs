@@ -32,10 +32,12 @@ pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> 
     lines.extend((!versions.notes.is_empty() || !versions.decisions.is_empty()).then(String::new));
     lines.extend(versions.notes.iter().map(|note| wrapped(&format!("{}: {}", note.subject(), note.text))));
     for review in &versions.decisions {
-        let subject = format!("{} in {}:", review.app, review.stage);
+        let kind = if review.rollback.is_some() { "rollback of " } else { "" };
+        let subject = format!("{kind}{} in {}:", review.app, review.stage);
         let command = command(review, project);
         let gap = if subject.len() + command.len() < WIDTH.into() { " " } else { "\n  " };
         lines.push(format!("{subject}{gap}{command}"));
+        lines.extend(review.rollback.iter().map(|rollback| wrapped(&format!("  {rollback}"))));
         match review.changes.as_deref() {
             Some([_]) => {}
             Some(_) => lines.push(wrapped(&format!("  this approval covers {}", review.title))),

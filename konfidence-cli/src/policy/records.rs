@@ -29,7 +29,8 @@ const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 #[derive(Args)]
 pub(crate) struct Override {
     /// What to let through: an app's waiting version, as in `cart --to prod`; a promotion, by its name; or stage/NAME,
-    /// for the vector that has been promoted to that Stage but has not finished its rollout
+    /// for the vector that has been promoted to that Stage but has not finished its rollout. A version whose pull
+    /// request is open can still be let through
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     subject: Subject,
 
@@ -59,11 +60,16 @@ pub(crate) struct Override {
 }
 
 impl Override {
-    /// With `--to`, makes the subject the newest promotion that waits with the version. Without one, it stays the app's Stage.
+    /// With `--to`, makes the subject the rollback or the newest promotion that waits with the version. Without one, it stays the app's Stage.
     async fn choose_candidate(&mut self, cluster: &Cluster) -> Result<(), Failure> {
         let Some(stage) = &self.app.to else { return Ok(()) };
         let app = &self.subject.name;
         let waiting = cluster.in_project(async |project| project.candidates(app, stage).await).await?;
+        // The candidates wait behind a rollback that has started, so that is what the user means.
+        let started = cluster.in_project(async |project| project.uncommitted(app, stage).await).await?;
+        let has_rollback = waiting.iter().any(|review| review.rollback.is_some());
+        let waiting: Vec<_> =
+            started.into_iter().filter(|it| it.rollback.is_some() && !has_rollback).chain(waiting).collect();
         if let Some(version) = &mut self.vector {
             *version = match waiting.iter().find(|review| review.version == *version) {
                 Some(review) => review.vector.clone(),

@@ -3,8 +3,8 @@
 use clap::Args;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
-use konfidence_sdk::project::Request;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_read_only};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, in_git, is_read_only};
+use konfidence_sdk::project::{Endorsed, Request};
 use konfidence_sdk::promotion::RollbackRequest;
 use konfidence_sdk::store::Key;
 use konfidence_types::delivery::condition_type::RETURNED;
@@ -19,13 +19,14 @@ use crate::failure::Failure;
 use crate::format::complain;
 use crate::git::naming::vector_of;
 use crate::kind::Kind;
-use crate::name;
 use crate::outcome::OutcomeArgs;
+use crate::{git, name};
 
 /// Roll a stage back to its last good version
 ///
 /// For promotion through git, the rollback is a commit, or a pull request if the stage uses pull requests. The stage's
-/// flow is then held until its source has a new version, so the bad version is not promoted again.
+/// flow is then held until its source has a new version, so the bad version is not promoted again. If you repeat
+/// the command before its target has run or failed, it keeps that target; --version goes further back at once.
 ///
 /// A rollback is a promotion, so gates can delay it. The command adds your approval, overrides the gates that you have
 /// permission to override, and prints what the rollback is still waiting for.
@@ -72,19 +73,26 @@ impl Rollback {
             Ok(found) => found,
             Err(failure) => return Box::pin(self.run_without_hub(&cluster, failure)).await,
         };
-        warn_of_failed_return(&*cluster.policies().stage(&stage).await?, &to);
+        let before = cluster.policies().stage(&stage).await?;
+        warn_of_failed_return(&before, &to);
         Box::pin(crate::application::warn_of_stores(&cluster, &stage, &to)).await;
 
-        let rolling = cluster.decide(&self.reason, async |project, request| {
-            let request = self.from.iter().fold(request, Request::reviewed);
-            project.roll_back(&stage.landscape, &stage.name, self.to.as_deref(), &request).await
-        });
-        let (endorsed, _) = rolling.await?;
+        let mut endorsed = self.request(&cluster, &stage, self.from.as_deref()).await?;
+        let mut answer = git::rollback::await_answer(&cluster, &stage, &endorsed).await;
+        // The pull request of the Stage's vector was merged just before, so that is the vector which has to go (V75).
+        let was_on_its_way = in_git(&*before).is_some_and(|present| present != before.spec.vector);
+        if self.to.is_none() && was_on_its_way && answer.as_ref().is_some_and(|it| it.has_missed(&before.spec.vector)) {
+            complain(format!("git has just got {}, so that is the version which is rolled back", before.spec.vector));
+            endorsed = self.request(&cluster, &stage, None).await?;
+            answer = git::rollback::await_answer(&cluster, &stage, &endorsed).await;
+        }
         endorsed.warnings.iter().map(|warning| format!("warning: {warning}")).for_each(complain);
         let promotion = &*endorsed.promotion;
         let message =
             format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
-        self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await?;
+        let mut remarks = remarks(&endorsed);
+        remarks.extend(answer.iter().flat_map(|answer| answer.remarks(&endorsed)));
+        self.outcome.report_with(&cluster, promotion, message, &remarks).await?;
         // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
         let written = cluster.policies().stage(&stage).await?;
         if !has_rollout(&written)
@@ -94,6 +102,14 @@ impl Rollback {
             self.outcome.follow(&cluster, &stage, &promotion.spec.vector).await?;
         }
         Ok(())
+    }
+
+    async fn request(&self, cluster: &Cluster, stage: &StageName, from: Option<&str>) -> Result<Endorsed, Failure> {
+        let rolling = cluster.decide(&self.reason, async |project, request| {
+            let request = from.into_iter().fold(request, Request::reviewed);
+            project.roll_back(&stage.landscape, &stage.name, self.to.as_deref(), &request).await
+        });
+        Ok(rolling.await?.0)
     }
 
     /// Takes `--to` for the stage if the app has one of that name. Afterwards, `to` is the version in either spelling.

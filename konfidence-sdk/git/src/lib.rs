@@ -22,6 +22,9 @@
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
+#[macro_use(ablate)]
+extern crate konfidence_sdk_core;
+
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 

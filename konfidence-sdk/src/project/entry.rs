@@ -286,6 +286,8 @@ impl<'a> Entry<'a> {
         let warning = self.rollback_warning(target).await;
         let mut endorsed = releases.go_back(self.project, target, &rollback, &request.author, &request.comment).await?;
         endorsed.warnings.extend(warning);
+        #[cfg(all(feature = "git", feature = "policy"))]
+        endorsed.warnings.extend(self.others_with_bad_version(&endorsed.promotion).await.unwrap_or_default());
         Ok(endorsed)
     }
 

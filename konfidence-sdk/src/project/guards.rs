@@ -5,7 +5,10 @@ use std::sync::Arc;
 use konfidence_sdk_core::internal::eligibility::{FAILING, consent};
 use konfidence_sdk_core::internal::marks::holds::OFFER;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::{GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_rolled_back};
+use konfidence_sdk_core::internal::marks::rollbacks::is_rollback;
+use konfidence_sdk_core::internal::marks::{
+    GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_rolled_back, vector_history,
+};
 use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeploymentTarget;
@@ -101,10 +104,16 @@ impl Entry<'_> {
     pub(super) async fn risks(&self, promotion: &VectorPromotion) -> Result<Vec<Risk>, ProjectError> {
         let spec = &promotion.spec;
         require("policy", cfg!(feature = "policy") || !promotion.has(&GATED), &spec.target)?;
-        if promotion.has(&ROLLBACK) || Phase::of_promotion(promotion).is_terminal() {
+        if Phase::of_promotion(promotion).is_terminal() {
             return Ok(Vec::new());
         }
-        let target = self.place(&spec.target.landscape, &spec.target.name).await?;
+        let target = self.place(&spec.target.landscape, &spec.target.name).await;
+        // Through git, the annotation alone does not make a rollback.
+        let in_git = target.as_ref().ok().filter(|place| place.git.is_some()).and_then(|place| place.stage.as_deref());
+        if in_git.map_or(promotion.has(&ROLLBACK), |stage| is_rollback(promotion, stage, &vector_history(stage))) {
+            return Ok(Vec::new());
+        }
+        let target = target?;
         let source = match &spec.source.landscape {
             Some(landscape) => self.place(landscape, &spec.source.name).await?,
             None => Place::default(),

@@ -6,14 +6,15 @@ use konfidence_types::policy::Author;
 use konfidence_types::{TargetRef, VectorPromotion};
 #[cfg(feature = "policy")]
 use {
-    crate::policy::{GateState, Policies, StageName},
+    crate::policy::{GateState, MAX_OVERRIDE, Policies, StageName},
+    konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_FROM,
     konfidence_sdk_core::internal::marks::{GATED, Marked},
     kube::ResourceExt,
 };
 
 use super::ProjectError;
 use crate::kernel::{Classified, Reconciler, RefusalClass};
-use crate::promotion::{Promotions, Refusal, RollbackRequest};
+use crate::promotion::{Phase, Promotions, Refusal, RequestedRollback, RollbackRequest};
 use crate::store::Key;
 
 /// Lower-level approve and rollback operations that handle both the promotion and its Stage's gates.
@@ -42,7 +43,7 @@ pub struct Endorsed {
     pub uncounted: Option<String>,
     /// The names of the closed gates that were overridden in the user's name to let a rollback through.
     pub overridden: Vec<String>,
-    /// The gates that are still closed and keep the promotion from starting.
+    /// The gates that are still closed, and keep the promotion from starting or from reaching git.
     #[cfg(feature = "policy")]
     pub closed: Vec<GateState>,
     /// Warnings to show to the user, for example that the vector is failing or was rolled back in some Stage, or that
@@ -105,16 +106,23 @@ impl Releases<'_> {
         author: &Author,
         reason: &str,
     ) -> Result<Endorsed, ProjectError> {
-        let created = self.promotions.roll_back_to(project, target, request, &author.name, reason).await?;
-        let promotion = match self.endorse(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
-            Err(refusal) if is_denial(&refusal) => created,
-            approved => approved?.promotion,
+        let RequestedRollback { promotion: created, warnings, .. } =
+            self.promotions.request_rollback(project, target, request, &author.name, reason).await?;
+        // A repeated request through git may find a promotion that has started, and that waits for a gate which has closed since.
+        let has_started = Phase::of_promotion(&created).was_started();
+        let promotion = if has_started {
+            created
+        } else {
+            match self.endorse(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
+                Err(refusal) if is_denial(&refusal) => created,
+                approved => approved?.promotion,
+            }
         };
         #[cfg(feature = "policy")]
-        if promotion.has(&GATED) {
-            return self.pass_gates(promotion, author, reason).await;
+        if promotion.has(&GATED) || (has_started && promotion.has(&ROLLBACK_FROM)) {
+            return Ok(Endorsed { warnings, ..self.pass_gates(promotion, author, reason).await? });
         }
-        Ok(Endorsed::new(promotion))
+        Ok(Endorsed { warnings, ..Endorsed::new(promotion) })
     }
 }
 
@@ -212,6 +220,8 @@ impl<'a> Releases<'a> {
     ) -> Result<Endorsed, ProjectError> {
         let stage = StageName::target_of(&promotion);
         let (mut closed, mut overridden) = (self.closed(&promotion).await?, Vec::new());
+        // A rollback through git may wait for hours in its pull request.
+        let duration = if promotion.has(&ROLLBACK_FROM) { MAX_OVERRIDE } else { Self::OVERRIDE };
         // Only the server knows whether the user is a gatekeeper, so all gates are tried first.
         for is_gatekeeper in [true, false] {
             let may_override =
@@ -220,7 +230,7 @@ impl<'a> Releases<'a> {
             if gates.is_empty() {
                 break;
             }
-            match self.policies.override_gates(&stage, Some(&promotion), &gates, Self::OVERRIDE, author, reason).await {
+            match self.policies.override_gates(&stage, Some(&promotion), &gates, duration, author, reason).await {
                 Ok(_) => overridden = gates,
                 Err(refusal) if is_denial(&refusal) => {}
                 Err(refusal) => return Err(refusal.into()),
@@ -232,6 +242,8 @@ impl<'a> Releases<'a> {
 
     async fn closed(self, promotion: &VectorPromotion) -> Result<Vec<GateState>, ProjectError> {
         let gates = self.policies.gates(&StageName::target_of(promotion)).await?;
-        Ok(gates.of_promotion(&promotion.name_any()).iter().filter(|gate| !gate.passes()).cloned().collect())
+        let name = promotion.name_any();
+        let own = gates.promotions.into_iter().chain(gates.uncommitted).filter(|own| own.name == name);
+        Ok(own.flat_map(|own| own.gates).filter(|gate| !gate.passes()).collect())
     }
 }

@@ -245,7 +245,8 @@ policies:
       when: >-
         ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back',
         'journal', 'outdated', 'recalled', 'returned', 'unproven', 'active-checks', 'activated', 'attended', 'taken-back',
-        'in-git', 'adoption', 'versions', 'passed', 'held', 'version-history']
+        'in-git', 'adoption', 'versions', 'passed', 'held', 'version-history',
+        'rollback-requested', 'rollback-started', 'overtaken-allowance']
         .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
     - action: retrying an aborted rollout
       needs: approve

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk::git::{FileHistory, Files, GitError, HistoryRequest, HistoryStart};
 
+use super::ancestry::{Merge, Way};
 use super::{FETCH, Mirror};
 
 /// How far back a history goes.
@@ -24,7 +25,7 @@ const STEP: usize = 250;
 /// A clone of this size gets no older commits.
 pub(super) const MAX_CLONE: u64 = 128 << 20;
 /// Maximum size of a list of commits, and of the texts in one history.
-const MAX_BYTES: usize = 32 << 20;
+pub(super) const MAX_BYTES: usize = 32 << 20;
 /// Maximum number of blobs that are fetched for stages that have not asked yet.
 const MAX_AHEAD: usize = 10_000;
 
@@ -84,6 +85,17 @@ impl Index {
 /// The blob of each file in one commit.
 type Blobs = BTreeMap<String, String>;
 
+/// A way along the parents of a commit.
+#[derive(Default)]
+struct Walk {
+    /// The revisions of the files, and all commits on the way, both newest first.
+    revisions: Vec<(String, Blobs)>,
+    walked: Vec<String>,
+    /// Where it has ended, and what the files are there.
+    start: HistoryStart,
+    blobs: Blobs,
+}
+
 /// Returns the whole blobs in the output of `git cat-file --batch`, which may have been cut off.
 fn texts_in(mut output: &[u8]) -> BTreeMap<String, String> {
     let mut next = || {
@@ -99,9 +111,18 @@ fn texts_in(mut output: &[u8]) -> BTreeMap<String, String> {
 
 impl Mirror {
     pub(in crate::git) async fn history(&mut self, request: &HistoryRequest) -> Result<FileHistory, GitError> {
-        let (revisions, walked, start) = self.walk(request).await?;
-        let texts = self.texts_of(&revisions, &walked).await?;
         let mut history = FileHistory::default();
+        let mut walk = self.walk(request).await?;
+        if let Some(since) = request.since.as_ref().filter(|_| walk.start != HistoryStart::Since) {
+            let depth = if request.is_deep { DEEP.commits } else { USUAL.commits };
+            match self.way_to(&request.head, since, depth).await? {
+                Way::Through(merges) => walk = self.walk_through(request, &merges).await?.unwrap_or(walk),
+                Way::None => history.is_rewritten = true,
+                Way::Unknown => {}
+            }
+        }
+        let Walk { revisions, walked, start, .. } = walk;
+        let texts = self.texts_of(&revisions, &walked).await?;
         history.start = start;
         let mut size = 0;
         for (commit, blobs) in revisions {
@@ -117,11 +138,28 @@ impl Mirror {
         Ok(history)
     }
 
-    /// Returns the revisions of the files and all commits on the way, both newest first, and where the walk has ended.
-    async fn walk(
-        &mut self,
-        request: &HistoryRequest,
-    ) -> Result<(Vec<(String, Blobs)>, Vec<String>, HistoryStart), GitError> {
+    /// Walks to the commit `since` of `request`, and follows another parent at each of the `merges`. `None`: that is too far.
+    async fn walk_through(&mut self, request: &HistoryRequest, merges: &[Merge]) -> Result<Option<Walk>, GitError> {
+        let mut whole = Walk { start: HistoryStart::BehindMerge, ..Walk::default() };
+        let mut part = request.clone();
+        for merge in merges.iter().map(Some).chain([None]) {
+            part.since = merge.map(|merge| merge.commit.clone()).or(request.since.clone());
+            let walk = self.walk(&part).await?;
+            whole.revisions.extend(walk.revisions);
+            whole.walked.extend(walk.walked);
+            if merges.is_empty() || walk.start != HistoryStart::Since || whole.revisions.len() > DEEP.revisions {
+                return Ok(None);
+            }
+            if let Some(Merge { commit, parent }) = merge {
+                whole.revisions.push((commit.clone(), walk.blobs));
+                part.head.clone_from(parent);
+            }
+        }
+        Ok(Some(whole))
+    }
+
+    /// Follows the first parents.
+    async fn walk(&mut self, request: &HistoryRequest) -> Result<Walk, GitError> {
         let limits = if request.is_deep { DEEP } else { USUAL };
         let entries = self.entries(&request.head, &request.paths).await?.into_iter();
         let mut blobs: Blobs =
@@ -134,8 +172,8 @@ impl Mirror {
                 self.list_from(&commit, walked.is_empty()).await?;
             }
             let Some(change) = self.index.commits.get(&commit).filter(|_| is_within) else {
-                revisions.push((commit, blobs));
-                return Ok((revisions, walked, HistoryStart::Cut));
+                revisions.push((commit, blobs.clone()));
+                return Ok(Walk { revisions, walked, start: HistoryStart::Cut, blobs });
             };
             let changed: Vec<_> = request.paths.iter().filter_map(|path| change.before.get_key_value(path)).collect();
             if !changed.is_empty() || (change.parent.is_none() && !blobs.is_empty()) {
@@ -145,10 +183,12 @@ impl Mirror {
                 blobs.remove(path);
                 blobs.extend(blob.clone().map(|blob| (path.clone(), blob)));
             }
-            let Some(parent) = change.parent.clone() else { return Ok((revisions, walked, HistoryStart::Root)) };
+            let Some(parent) = change.parent.clone() else {
+                return Ok(Walk { revisions, walked, start: HistoryStart::Root, blobs });
+            };
             walked.push(std::mem::replace(&mut commit, parent));
         }
-        Ok((revisions, walked, HistoryStart::Since))
+        Ok(Walk { revisions, walked, start: HistoryStart::Since, blobs })
     }
 
     /// Adds `commit` and commits before it to the index, unless the clone is too large to get them.
@@ -170,11 +210,10 @@ impl Mirror {
         let options = ["--format=commit %H %P", &format!("--max-count={}", STEP + 1)];
         let arguments = [&log.split(' ').collect::<Vec<_>>(), &options[..], range].concat();
         let log = self.git_up_to(MAX_BYTES, &arguments, "").await?;
-        if let Some(last) = self.index.add(&log) {
-            let object = self.git_up_to(MAX_BYTES, &["cat-file", "commit", &last], "").await?;
-            if !object.split(|byte| *byte == b'\n').nth(1).is_some_and(|line| line.starts_with(b"parent ")) {
-                self.index.commits.insert(last, Change::default());
-            }
+        if let Some(last) = self.index.add(&log)
+            && self.is_first_commit(&last).await?
+        {
+            self.index.commits.insert(last, Change::default());
         }
         Ok(())
     }

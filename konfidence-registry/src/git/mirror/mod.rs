@@ -1,5 +1,6 @@
 //! A bare, shallow clone of one branch. It has only the blobs that were read, if the host can send those later.
 
+mod ancestry;
 mod changes;
 mod history;
 #[cfg(test)]
@@ -66,6 +67,7 @@ pub(super) struct Mirror {
     /// The size of the texts that were read and are no longer kept. The clone still has them.
     garbage: usize,
     index: history::Index,
+    graph: ancestry::Graph,
 }
 
 fn scratch_failure(why: impl std::fmt::Display) -> GitError {
@@ -95,6 +97,7 @@ impl Mirror {
             texts: BTreeMap::new(),
             garbage: 0,
             index: history::Index::default(),
+            graph: ancestry::Graph::default(),
         }
     }
 

@@ -1,7 +1,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use konfidence_sdk::git::{Git, HistoryRequest, HistoryStart, Remote};
+use konfidence_sdk::git::{FileHistory, Git, HistoryRequest, HistoryStart, Remote};
 use tempfile::TempDir;
 
 use crate::git::GitProgram;
@@ -40,11 +40,15 @@ impl Origin {
         ));
     }
 
-    async fn history(&self, since: Option<&str>, is_deep: bool) -> (HistoryStart, String) {
+    async fn read(&self, since: Option<&str>, is_deep: bool) -> FileHistory {
         let mut request = HistoryRequest::default();
         request.head = self.git.head(&self.remote, Duration::ZERO).await.unwrap();
         (request.since, request.paths, request.is_deep) = (since.map(str::to_owned), vec!["tag".into()], is_deep);
-        let history = self.git.history(&self.remote, &request).await.unwrap().unwrap();
+        self.git.history(&self.remote, &request).await.unwrap().unwrap()
+    }
+
+    async fn history(&self, since: Option<&str>, is_deep: bool) -> (HistoryStart, String) {
+        let history = self.read(since, is_deep).await;
         (
             history.start,
             history.revisions.iter().map(|(_, files)| files.get("tag").map_or("-", String::as_str)).collect(),
@@ -70,6 +74,32 @@ async fn v45_a_history_follows_the_first_parents() {
     assert_eq!(origin.history(Some(&first), false).await, (HistoryStart::Since, "2-13".into()));
     origin.shell("git reset -q --hard HEAD~3; put tag 4");
     assert_eq!(origin.history(Some(&removed), false).await, (HistoryStart::Root, "124".into()));
+    assert!(origin.read(Some(&removed), false).await.is_rewritten);
+}
+
+#[tokio::test]
+async fn v45_a_history_follows_the_branch_behind_a_merge() {
+    let Some(origin) = Origin::new() else { return };
+    let pull = |readme: &str| {
+        format!("git branch -M head; git checkout -qb main old; put README {readme}; git merge -q --no-edit head")
+    };
+    let known = origin.shell("put tag 1; git branch old; put tag 2; git rev-parse HEAD");
+    assert_eq!(origin.history(None, false).await, (HistoryStart::Root, "12".into()));
+    origin.shell(&format!("put tag 3; put tag 2; {}; put tag 4; git branch -f old HEAD~2", pull("a")));
+    assert_eq!(origin.history(Some(&known), false).await, (HistoryStart::BehindMerge, "3224".into()));
+    origin.shell(&format!("{}; put tag 5", pull("a").replace("README", "other")));
+    assert_eq!(origin.history(Some(&known), false).await, (HistoryStart::BehindMerge, "322445".into()));
+    assert_eq!(origin.history(None, false).await, (HistoryStart::Root, "145".into()));
+}
+
+#[tokio::test]
+async fn v45_a_force_push_is_known_only_within_the_limits() {
+    let Some(origin) = Origin::new() else { return };
+    origin.shell("put tag 1");
+    origin.keep_busy(1100);
+    let removed = origin.shell("put tag 2; git rev-parse HEAD; git reset -q --hard HEAD~; put tag 3");
+    assert!(!origin.read(Some(&removed), false).await.is_rewritten);
+    assert!(origin.read(Some(&removed), true).await.is_rewritten);
 }
 
 #[tokio::test]

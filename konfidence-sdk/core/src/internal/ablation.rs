@@ -205,6 +205,30 @@ mod enabled {
         IgnoresAllowedShare,
         /// G44: delivery does not read the abort.
         IgnoresAbort,
+        /// V45 of git: the history is read anew after a merge, as it is after a force-push.
+        MergeIsForcePush,
+        /// V32 of git: a return counts only to a version that the stage's own log has.
+        OnlyTheLogShowsReturns,
+        /// V74 of git: a stage has gone back from a vector if it has withdrawn one of its images.
+        OneImageTakesBack,
+        /// V74 of git: a stage may go back to a vector from which it has gone back.
+        ForgetsWhatWasTakenBack,
+        /// V74 of git: a stage may go back to a vector that has crashed after it became active.
+        ForgetsLateCrashes,
+        /// V74 of git: a stage may go back to a vector that has its present versions.
+        AnyVectorIsAChange,
+        /// V75 of git: a rollback is committed whatever git has by then.
+        RollbackReplacesAnything,
+        /// V75 of git: a repeated rollback is a new one.
+        ForgetsRollbacks,
+        /// V76 of git: a flow's promotion does not wait for a rollback of its Stage.
+        ReleasesOvertakeRollbacks,
+        /// V76 of git: a rollback that waits holds no commit and no merge.
+        RollbacksHoldNothing,
+        /// V77 of git: a pull request that has stayed open has the gates of the newer vector.
+        SharesTheAllowance,
+        /// V77 of git: a vector that waits for its commit takes no override.
+        NoOverrideBeforeCommit,
         /// D163 of applications: an applied workload counts as ready.
         TrustsTheApply,
         /// D163 of applications: no Service needs pods.

@@ -27,6 +27,7 @@ pub mod simulated;
 pub mod stages;
 pub mod vector_version;
 pub mod versions;
+pub mod way_back;
 pub mod workloads;
 
 use jiff::SignedDuration;

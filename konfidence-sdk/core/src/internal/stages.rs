@@ -9,6 +9,7 @@ use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_typ
 use kube::ResourceExt;
 
 use super::marks::apps::IN_GIT;
+use super::marks::rollbacks::healthy_after_cancel;
 use super::marks::{Marked, vector_history};
 use crate::condition::foreign;
 use crate::kernel::{Reader, Seen};
@@ -112,10 +113,12 @@ impl Serving {
             ));
         }
         let routed_since = route.map_or(Timestamp::MIN, |it| it.last_transition_time.0);
+        let after_cancel = healthy_after_cancel(stage, &vector);
         match condition(&status.conditions, condition_type::READY) {
-            Some(ready) if ready.status == "True" => Ok(Self {
+            Some(ready) if ready.status == "True" || after_cancel.is_some() => Ok(Self {
                 vector,
-                since: active.activated_at.0.max(ready.last_transition_time.0).max(routed_since),
+                since: (active.activated_at.0.max(ready.last_transition_time.0).max(routed_since))
+                    .max(after_cancel.unwrap_or(Timestamp::MIN)),
                 stamp: format!("{}@{}", stage.metadata.uid.as_deref().unwrap_or_default(), active.stage_version),
             }),
             Some(ready) => {

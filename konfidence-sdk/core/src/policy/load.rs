@@ -16,6 +16,7 @@ use super::records::Records;
 use super::snapshot::{LIFTED_BY, Policy, StageView};
 use super::{PolicyStore, StageName, Unit, active, mistakes};
 use crate::indexes::PROMOTIONS_BY_TARGET;
+use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::{GUARDED, MARK, Marked};
 use crate::internal::stages::namespace_of;
 use crate::kernel::{Reader, Seen};
@@ -234,7 +235,7 @@ async fn promotions(read: &Read<'_>, view: &mut StageView) -> Result<(), StoreEr
     let specs =
         view.pending().into_iter().map(|it| (it.spec.vector_promotion_config_name.clone(), it.spec.source.clone()));
     let (configs, sources): (BTreeSet<_>, BTreeSet<_>) = specs.unzip();
-    if configs.is_empty() && !view.awaits_commit() {
+    if configs.is_empty() && !view.awaits_commit() && Ledger::of(&*view.stage).overtaken.is_none() {
         return Ok(());
     }
     for config in configs {

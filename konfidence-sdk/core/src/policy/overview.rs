@@ -42,6 +42,9 @@ pub struct StageGates {
     pub open_times: Vec<(Timestamp, Timestamp)>,
     /// The gates that keep a deployed vector from its first traffic.
     pub holding_traffic: Vec<GateState>,
+    /// If it is released through git: the promotions that have started and that git has yet to get, the first in line first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncommitted: Vec<PromotionGates>,
     /// Its rollout, until the vector is active and has passed its watch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutState>,
@@ -151,6 +154,13 @@ impl StageGates {
                 .of_traffic()
                 .into_iter()
                 .filter(|gate| is_before_traffic && !gate.passes())
+                .collect(),
+            uncommitted: (gates.overtaken().into_iter().chain(gates.wanted()))
+                .map(|it| PromotionGates {
+                    name: it.promotion.map(ResourceExt::name_any).unwrap_or_default(),
+                    vector: it.vector,
+                    gates: it.gates,
+                })
                 .collect(),
             rollout: rollout(view, now),
         }

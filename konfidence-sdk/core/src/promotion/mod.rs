@@ -125,6 +125,8 @@ pub use objects::overrule::Overrule;
 pub use objects::record::{Record, RecordedHold, Records};
 pub use objects::source_gate::awaits_source;
 pub use objects::state::{Phase, awaits_clearance, conditions_of, gate_is_open, needs_approval};
+#[doc(hidden)]
+pub use operations::RequestedRollback;
 pub use operations::{
     Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector, RollbackRequest,
     ServingOverview, StageNamespaces, StageOverview, TemplateOverview, WaitOverview, approval_comment, is_version,

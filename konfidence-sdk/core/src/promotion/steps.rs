@@ -25,8 +25,8 @@ pub struct Act {
     /// What the planned write does, such as starting or superseding a promotion.
     pub kind: Action,
     /// The promotion that the planned write is for, even if the object to be written is a Stage. For
-    /// [`Action::ReportReady`], [`Action::ReserveSequence`], [`Action::WriteConfigStatus`] and [`Action::Rerun`], this
-    /// is the config.
+    /// [`Action::ReportReady`], [`Action::ReserveSequence`], [`Action::WriteConfigStatus`], [`Action::Rerun`] and
+    /// [`Action::ShowRollback`], this is the config.
     pub subject: ObjectRef,
 }
 
@@ -90,12 +90,18 @@ pub enum Action {
     /// Annotates the target Stage so that its failed Helm hook or migration Job runs again, because `konfidence push`
     /// was run again for the same vector.
     Rerun,
+    /// Annotates a target Stage that is released through git with the rollback that waits for an approval or a gate,
+    /// or removes that annotation. Later stages do not take a version while its rollback waits.
+    ShowRollback,
 }
 
 impl Action {
     /// Returns whether the subject is the config, whose name a promotion may have too.
     pub(super) fn writes_config(self) -> bool {
-        matches!(self, Self::ReportReady | Self::ReserveSequence | Self::WriteConfigStatus | Self::Rerun)
+        matches!(
+            self,
+            Self::ReportReady | Self::ReserveSequence | Self::WriteConfigStatus | Self::Rerun | Self::ShowRollback
+        )
     }
 
     /// Returns whether the step belongs to an execution or a retirement that the step before it began.

@@ -71,6 +71,12 @@ impl Rules<'_> {
     /// Returns the state of a rollback before its commit. One that a user has aborted has not failed.
     fn state_of_rollback(&self, current: &Generation<'_>) -> Option<Return> {
         let vector = self.is_rolling_back().then_some(current.vector)?;
+        // Through git, a rollback is only a request until git has it, and the active vector runs as before (V75).
+        let is_request = git_target(&self.view.targets).is_some()
+            && self.record.is_some_and(|record| record.vector != vector && self.displacer(record).is_none());
+        if is_request && !matches!(current.verdict(), Some((DeployerReason::ReturnFailed, _))) {
+            return None;
+        }
         let Some(abort) = self.abort() else {
             return Some(match current.verdict() {
                 Some((DeployerReason::ReturnFailed, cause)) => self.failed_return(self.record, vector, &foreign(cause)),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{Candidate, Effect, Objection, Origin, objections};
+use konfidence_sdk_core::internal::eligibility::{Candidate, Objection, objections};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::proposed::{ClosedGate, ProposedChange};
@@ -67,7 +67,7 @@ fn of_cases(cases: &[Case], has_shared_files: bool, now: Timestamp) -> GatesStat
             stage = case.name()
         ));
     }
-    let is_closed = |case: &&Case| case.objections().iter().any(|objection| objection.effect == Effect::WaitsForGates);
+    let is_closed = |case: &&Case| case.is_gated();
     if let Some(case) = cases.iter().filter(is_closed).min_by_key(|case| case.versions.is_empty()) {
         return GatesStatus::closed(case.why_closed(now));
     }
@@ -94,18 +94,19 @@ impl Case {
         if landscape == name { name.clone() } else { format!("{landscape}/{name}") }
     }
 
-    /// Asks the function that decides about our own releases. A person has named this version, so only the gates close its status.
+    /// A person has named this version, so only the gates close its status.
+    fn is_gated(&self) -> bool {
+        self.closed_gates.as_ref().is_none_or(|gates| !gates.is_empty())
+    }
+
+    /// Returns what the function that decides about our own releases says against its versions.
     fn objections(&self) -> Vec<Objection> {
-        let facts = match (&self.change, &self.stages[..]) {
-            (ProposedChange::Versions { vector, .. }, [own, source, ..]) => {
-                Candidate::between((&own.landscape, &*own.stage), (&source.landscape, &*source.stage), vector)
-            }
-            _ => None,
+        let (ProposedChange::Versions { vector, .. }, [own, source, ..]) = (&self.change, &self.stages[..]) else {
+            return Vec::new();
         };
-        let (mut candidate, histories) = facts.unwrap_or_default();
-        candidate.is_gated = self.closed_gates.as_ref().is_none_or(|gates| !gates.is_empty());
-        candidate.consent.origin = Origin::Person;
-        objections(&candidate, &histories)
+        let (own, source) = ((&*own.landscape, &*own.stage), (&*source.landscape, &*source.stage));
+        let facts = Candidate::proposed_by_person(own, source, vector, self.is_gated());
+        facts.map(|(candidate, histories)| objections(&candidate, &histories)).unwrap_or_default()
     }
 
     fn why_closed(&self, now: Timestamp) -> String {

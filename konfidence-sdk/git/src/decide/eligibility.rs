@@ -4,13 +4,14 @@ use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::eligibility::{
-    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, objections, withdrawals,
+    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, awaited_rollback,
+    objections, withdrawals,
 };
 use konfidence_sdk_core::internal::marks::holds::{Hold, Offer, promoted_by};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
-use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
+use konfidence_sdk_core::internal::versions::{Change, Versions, committed_changes};
 use konfidence_types::Conditions;
 use konfidence_types::deployer::DeployerReason::{ClusterUnreachable, Held, WaitingForPolicy};
 use kube::ResourceExt;
@@ -94,10 +95,16 @@ fn candidate(
     let versions = fields::versions(all, values).unwrap_or_default();
     let present = record.present_values().and_then(|values| fields::versions(all, values).ok());
     let flow = view.target.flow.clone().unwrap_or_default();
-    let mut candidate = Candidate {
+    let present_versions = present.as_ref().map_or_else(|| present_in_history(record), Versions::from_iter);
+    let changes = committed_changes(&present_versions, &Versions::from_iter(&versions));
+    let earlier = view.earlier_stages().filter_map(|earlier| Some((&*earlier.name, earlier.stage.as_deref()?)));
+    let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
+    // Nothing about the earlier stages holds a revert or a rollback, and none of that is read for them.
+    let goes_forward = consent.origin != Origin::Return;
+    Candidate {
         stage: view.landscape.clone(),
         versions: Versions::from_iter(&versions),
-        present: present.as_ref().map_or_else(|| present_in_history(record), Versions::from_iter),
+        present: present_versions,
         present_vector: match (&record.committed, &record.edit) {
             (Some(committed), None) => committed.vector.clone(),
             _ => vector_of(&present.unwrap_or_default()),
@@ -108,21 +115,29 @@ fn candidate(
             requires_running_pod: flow.require_running_pod,
             approves_configuration: flow.approve_configuration,
         },
-        // A pull request that has stayed open has no allowance of its own. That of the vector behind it shows the same gates.
-        is_gated: !view.is_active(id) && !Allowance::lets_begin(&*view.stage, &view.wanted.id, now),
+        is_gated: is_gated(view, id, now),
         lacks_votes: *id == view.wanted.id
             && view.stage.value(&ALLOWANCE).and_then(|it| it.lacks_votes).as_deref() == Some(promoted_by(&*view.stage)),
         lost_cluster: view.loss().cloned(),
+        awaited_rollback: goes_forward
+            .then(|| awaited_rollback((&view.landscape, &*view.stage), earlier, &changes))
+            .flatten(),
+        source: if goes_forward {
+            source_health(view, &changes, vector, &versions, now)
+        } else {
+            SourceHealth::NO_SOURCE
+        },
+        app: goes_forward
+            .then(|| AppFacts::of(&*view.stage, source, vector, is_retried(view, record, values)))
+            .flatten(),
         consent,
-        ..Candidate::default()
-    };
-    if candidate.consent.origin != Origin::Return {
-        let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
-        let facts = AppFacts::of(&*view.stage, source, vector);
-        candidate.app = facts.map(|facts| AppFacts { is_retried: is_retried(view, record, values), ..facts });
-        candidate.source = source_health(view, &candidate, vector, &versions, now);
     }
-    candidate
+}
+
+/// Returns whether a policy holds the vector with this id. Nothing holds a revert.
+fn is_gated(view: &View, id: &str, now: Timestamp) -> bool {
+    ablate!(SharesTheAllowance => return !view.is_active(id) && !Allowance::lets_begin(&*view.stage, &view.wanted.id, now));
+    !view.is_active(id) && !Allowance::lets_begin(&*view.stage, id, now)
 }
 
 /// Returns what git has for a Stage that has no record of a release yet.
@@ -142,22 +157,21 @@ fn is_retried(view: &View, record: &Record, values: &Values) -> bool {
 /// Returns what the source has recorded about a candidate, and what its cluster shows at this moment.
 fn source_health(
     view: &View,
-    candidate: &Candidate,
+    changes: &[Change],
     vector: &str,
     versions: &crate::versions::Versions,
     now: Timestamp,
 ) -> SourceHealth {
     let stages: Vec<_> = view.earlier_stages().map_while(|earlier| earlier.stage.as_deref()).collect();
-    let Some(stage) = stages.first() else { return SourceHealth::default() };
+    let Some(stage) = stages.first() else { return SourceHealth::NO_SOURCE };
     let ledgers: Vec<_> = stages.iter().map(|stage| Ledger::of(*stage)).collect();
-    let mut health = SourceHealth::recorded(candidate, vector, &Vec::from_iter(&ledgers), stage.conditions());
+    let mut health = SourceHealth::recorded(changes, vector, &Vec::from_iter(&ledgers), stage.conditions());
     let source = &view.source;
     let since = health.unreachable.take().and_then(|(_, since)| since);
     health.unreachable = source.loss.clone().map(|loss| (loss, since));
 
-    let changes = committed_changes(&candidate.present, &candidate.versions);
     let mut release = Release { phase: Phase::Running, ..Release::default() };
-    release.changed = changes.into_iter().map(|change| change.component).collect();
+    release.changed = changes.iter().map(|change| change.component.clone()).collect();
     fields::complete(&source.target.fields, &mut release.values, versions);
     let check = ReleaseCheck::new(&source.target, &release, &view.record.charts, None, now);
     // Where no pods are read or found, only the applier can tell, and only about the vector that git has there.
@@ -215,6 +229,9 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
             (WaitingForPolicy, message.into())
         }
         Effect::WaitsForCluster => (ClusterUnreachable, first.text.clone()),
+        Effect::WaitsForRollback => {
+            (Held, format!("the version is held, because {}; it goes on if that rollback is cancelled", first.text))
+        }
         Effect::Held => (
             Held,
             format!(

@@ -4,7 +4,7 @@ use konfidence_sdk_core::internal::eligibility::{Candidate, Effect, Objection};
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, Marked};
 use konfidence_types::deployer::DeployerReason::InvalidVector;
 
-use super::{Obstacle, eligibility, guards};
+use super::{Obstacle, eligibility, guards, rollbacks};
 use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::load::{StageVector, View};
@@ -63,7 +63,7 @@ pub(super) fn goal<'a>(
     let is_proposed = pending.is_some_and(|it| it.number.is_some() && it.release.id == view.wanted.id);
     let mut obstacle = candidate.and_then(|it| eligibility::verdict(view, it, objections)).map(Obstacle::Wanted);
     let effect = objections.first().map(|first| first.effect);
-    if let Some(reason) = candidate.and_then(|_| reason_to_abort(view, objections, is_proposed)) {
+    if let Some(reason) = candidate.and_then(|_| reason_to_abort(view, record, objections, is_proposed)) {
         // Close the pull request before aborting: someone may merge it first, and a merged version must stay (V32).
         let waits = pending.is_some() && effect == Some(Effect::Withdrawn);
         return (revert, if waits { obstacle } else { Some(Obstacle::Abort(reason)) });
@@ -71,7 +71,9 @@ pub(super) fn goal<'a>(
     match effect {
         None => {}
         // An open pull request stays while the cause may end by itself, and its status says so (V12).
-        Some(Effect::WaitsForGates | Effect::WaitsForCluster) if is_proposed => obstacle = None,
+        Some(Effect::WaitsForGates | Effect::WaitsForCluster | Effect::WaitsForRollback) if is_proposed => {
+            obstacle = None
+        }
         Some(Effect::Held) if is_proposed => {}
         Some(_) => return (revert, obstacle),
     }
@@ -80,7 +82,10 @@ pub(super) fn goal<'a>(
 }
 
 /// Returns why a vector that git does not have yet can never be committed.
-fn reason_to_abort(view: &View, objections: &[Objection], is_proposed: bool) -> Option<String> {
+fn reason_to_abort(view: &View, record: &Record, objections: &[Objection], is_proposed: bool) -> Option<String> {
+    if let Some(reason) = rollbacks::why_overtaken(view, record) {
+        return Some(reason);
+    }
     if let Some(withdrawal) = objections.first().filter(|first| first.effect == Effect::Withdrawn) {
         return Some(withdrawal.text.clone());
     }

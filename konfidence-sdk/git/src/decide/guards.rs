@@ -1,6 +1,7 @@
 //! The commits that could lose data or a person's work, and so wait for `konfidence resume` (V5, V18, V22, V31).
 
 use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::internal::way_back::{Flaw, way_back};
 use konfidence_sdk_impact::object::stores::is_known_store;
 use konfidence_types::deployer::DeployerReason::{InvalidLandscape, ReturnFailed};
 use konfidence_types::git::GitField;
@@ -68,5 +69,25 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
         );
         (ReturnFailed, message)
     });
-    of_data.or_else(|| form.risk(view, record, goal))
+    of_data.or_else(|| of_way_back(view, record, goal)).or_else(|| form.risk(view, record, goal))
+}
+
+/// Keeps an automatic revert from undoing a commit of another writer, or a rollback (V31, V74).
+///
+/// A failure of the earlier vector does not hold it, because that was the state before the release.
+fn of_way_back(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verdict> {
+    let vector = &goal.stage_vector.vector;
+    let failed = record.committed.as_ref().filter(|_| goal.cause == Cause::Failure)?;
+    let earlier = way_back(&*view.stage, std::slice::from_ref(vector), &failed.vector).pop()?;
+    let cause = match earlier.flaw {
+        Some(Flaw::TakenBack) => "this stage has gone back from that version",
+        _ if earlier.undoes_commit => "the revert would undo someone else's commit",
+        _ => return None,
+    };
+    let stage = view.argument();
+    let message = format!(
+        "Konfidence does not revert to {vector} automatically, because {cause}; go back to the last good version with \
+         `konfidence rollback {stage}`, release a fix, or let Konfidence revert anyway with `konfidence resume {stage}`"
+    );
+    Some((ReturnFailed, message))
 }

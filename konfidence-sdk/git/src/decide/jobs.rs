@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
 use konfidence_sdk_core::internal::eligibility::{Histories, Origin};
+use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
 use kube::core::ApiResource;
@@ -115,7 +116,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
     if now < due {
         return plan.wake_at(due);
     }
-    let mut recorded = Histories { own: view.history(), ..Histories::default() };
+    let mut recorded = Histories::of_own(view.history());
     if question.candidate.is_some() || !question.earlier.is_empty() {
         recorded = eligibility::recorded_histories(view);
     }
@@ -131,6 +132,8 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         last: view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.clone().ok()),
         known: view.record.committed.as_ref().map(|it| (it.commit.clone(), it.values.clone())),
         needed: if may_read_more { forms::of(view).needed_versions(view) } else { Vec::new() },
+        older: view.versions_of_later_stages(),
+        at_set_up: view.app.as_ref().and_then(|app| Versions::in_name(app.in_git.first_vector()?)),
         depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
         sides: if is_going_back { None } else { view.source.sides.clone() },
         recorded,

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::configuration::Comparison;
 use konfidence_sdk_core::internal::marks::holds::{HELD, Hold};
 use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger};
 use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
+use konfidence_sdk_core::internal::marks::{Marked, ROLLED_BACK};
 use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
 use super::watching::{Watch, with_all_components};
-use super::{eligibility, forms};
+use super::{eligibility, forms, rollbacks};
 use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::load::View;
@@ -27,7 +27,8 @@ use crate::{Action, GitReleases, fields};
 
 /// Returns the write of the ledger, the history and the `hold`, unless the Stage has those already.
 ///
-/// The flag says that it has to precede the vector's report. Once that is active, the next stage looks for its pods here (V49).
+/// The flag says that it has to precede the vector's report. Once that is active, the next stage looks for its pods here (V49),
+/// and the Stage no longer shows which vectors a rollback has skipped.
 pub(super) fn write(
     view: &View,
     watch: Option<&Watch>,
@@ -43,13 +44,16 @@ pub(super) fn write(
         .filter(|ledger| *ledger != stored);
     let history =
         eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
-    if ledger.is_none() && history.is_none() && stage.value(&HELD).as_ref() == hold {
+    let rolled_back = rollbacks::rolled_back(view);
+    if ledger.is_none() && history.is_none() && rolled_back.is_none() && stage.value(&HELD).as_ref() == hold {
         return (None, false);
     }
-    let is_urgent = ledger.as_ref().and_then(|ledger| ledger.entries.first()).is_some_and(|entry| {
+    let lacks_pods = ledger.as_ref().and_then(|ledger| ledger.entries.first()).is_some_and(|entry| {
         !entry.without_pods.is_empty() && stored.entry(&entry.vector).is_none_or(|old| old.without_pods.is_empty())
     });
+    let is_urgent = lacks_pods || rolled_back.is_some();
     let write = Write::edit(stage, |stage| {
+        rolled_back.inspect(|vectors| stage.put(&ROLLED_BACK, Some(vectors)));
         ledger.inspect(|ledger| stage.put(&LEDGER, Some(ledger)));
         history.inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
         stage.put(&HELD, hold);
@@ -86,6 +90,9 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     }
     if let Some((watch, is_failing)) = watch.and_then(|watch| Some((watch, watch.is_failing?))) {
         if watch.own_failure.is_some() || !lacks_recovered_pod(view, record, &entry, now) {
+            if entry.failing.is_some() && !is_failing {
+                entry.recovered = Some(to_the_second(now));
+            }
             entry.failing = is_failing.then(|| failing_components(view, now));
             let new = |cause: &String| Failure { since: to_the_second(now), cause: cause.clone() };
             entry.failure = watch.own_failure.as_ref().map(|cause| entry.failure.take().unwrap_or_else(|| new(cause)));
@@ -97,6 +104,8 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     ledger.in_git =
         Some(Versions::from_iter(&in_git)).filter(|own| Versions::in_name(&entry.vector).as_ref() != Some(own));
     ledger.entries.insert(0, entry);
+    ledger.edited = record.edit.as_ref().filter(|_| view.app.is_none()).map(|_| committed.vector.clone());
+    ledger.overtaken = rollbacks::overtaken(view, record);
 
     let assembled = record.versions.iter().filter(|(vector, _)| Versions::in_name(vector).is_none());
     ledger.assembled.extend(assembled.map(|(vector, versions)| (vector.clone(), Versions::from_iter(versions))));

@@ -1,6 +1,7 @@
 //! The message of a commit, and the description of its pull request.
 
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::marks::{Marked, REQUESTED_BY, ROLLBACK};
 use konfidence_sdk_core::text::OneLine;
 use konfidence_types::delivery::DeliveredStage;
 use kube::ResourceExt;
@@ -40,6 +41,10 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
         lines.push(format!("Reason: {}", without_references(&reason)));
     } else if let Some(promotion) = view.promotion.as_ref().filter(|_| release.id == view.wanted.id) {
         lines.push(format!("Promotion: {}", promotion.name_any()));
+        if view.is_rollback() {
+            lines.extend(promotion.value(&REQUESTED_BY).map(|user| format!("Requested-by: {user}")));
+            lines.extend(promotion.value(&ROLLBACK).map(|reason| format!("Reason: {}", without_references(&reason))));
+        }
         lines.extend(view.approvers().iter().map(|approver| format!("Approved-by: {approver}")));
     }
     lines.extend(release.note.iter().map(|note| format!("Note: {note}")));

@@ -7,6 +7,7 @@
 //! | `eligibility` | whether the wanted vector may enter the stage now |
 //! | `goal` | which vector git is to have, and its values |
 //! | `guards`, `hotfixes` | which commit could lose data or a person's work, and so waits for a person |
+//! | `rollbacks` | when a rollback ends without effect, and what counts as rolled back |
 //! | `writing` | the next commit or pull request, and the end of the last one |
 //! | `release`, `message` | what a new release begins with, and the text of its commit |
 //! | `watching`, `suspects` | whether the committed release runs or has failed, and what else may be the cause |
@@ -27,6 +28,7 @@ mod ledger;
 mod message;
 mod release;
 mod reports;
+mod rollbacks;
 mod suspects;
 #[cfg(test)]
 mod tests;

@@ -91,6 +91,7 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
         vector: goal.stage_vector.vector.clone(),
         replaced: answer.values.clone(),
         goes_back: goal::goes_back(view, &goal.stage_vector.id),
+        left: view.rolls_back_from().filter(|left| *goal.stage_vector == view.wanted && *left != view.wanted.vector),
         values,
         changed,
         required,

@@ -100,7 +100,9 @@ fn standing(
         return Standing::Unwanted;
     }
     if goal.is_some_and(|goal| goal.stage_vector.id == release.id) {
-        return Standing::Wanted;
+        // A person has asked for a rollback to the vector of this ordinary release, and the pull request has to say that.
+        let has_become_rollback = release.id == view.wanted.id && !release.goes_back && view.is_rollback();
+        return if has_become_rollback { Standing::Unwanted } else { Standing::Wanted };
     }
     let has_failure = record.committed.as_ref().is_some_and(|committed| committed.phase.failure().is_some());
     let may_still_enter = || {

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_sdk_core::internal::eligibility::{Histories, tags};
-use konfidence_sdk_core::internal::marks::version_history::{Departure, VersionHistory};
+use konfidence_sdk_core::internal::marks::version_history::{Ancestry, Departure, VersionHistory};
 use konfidence_sdk_core::internal::versions::{Versions, tag};
 use konfidence_types::git::GitField;
 
 use super::{Exchange, Question};
 use crate::record::Pending;
-use crate::{Files, Git, GitError, HistoryRequest, HistoryStart, Remote, configuration, fields};
+use crate::{FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, Remote, configuration, fields};
 
 /// The place of one stage in git.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,6 +81,15 @@ struct Reader<'a> {
     head: &'a str,
     /// The versions that later stages have. Their candidates need to find those in this history.
     needed: &'a [Versions],
+    /// The versions that later stages had at their set-up. To get one of those is to go back.
+    older: &'a [Versions],
+}
+
+/// A history up to the head.
+struct Continued {
+    history: VersionHistory,
+    /// Whether it continues the known one without a gap, and was not read anew.
+    is_seamless: bool,
 }
 
 impl Reader<'_> {
@@ -93,49 +102,92 @@ impl Reader<'_> {
         }
         let present = self.git.read(self.remote, self.head, &fields::files(self.fields)).await?;
         let present = versions_in(self.fields, &present);
-        let mut history = self.continued(known, Some(since).filter(|since| !since.is_empty()), false, &present).await?;
-        if self.needs_more(known, &history) {
-            history = self.continued(known, None, true, &present).await?;
+        let mut read = self.continued(known, since, false, &present).await?;
+        // A force-push that has only changed later commits has removed no version.
+        if !read.is_seamless && since != known.commit {
+            read = self.continued(known, &known.commit, false, &present).await?;
+        }
+        if !read.is_seamless && self.needs_more(known, &read.history) {
+            read = self.continued(known, &known.commit, true, &present).await?;
+        }
+        let Continued { mut history, is_seamless } = read;
+        let is_deep = is_seamless && self.needs_more(known, &history);
+        // Earlier releases have recorded each component alone.
+        if is_deep || (is_seamless && known.vectors.is_empty() && !history.vectors.is_empty()) {
+            history = self.with_older(history, is_deep, &present).await?;
         }
         let history = Arc::new(history);
         let recorded = if *history == *recorded { history.clone() } else { Arc::new(recorded.clone()) };
         Ok(Arc::new(Reading { fields: self.fields.into(), recorded, head: self.head.into(), history }))
     }
 
+    async fn log(&self, since: &str, is_deep: bool) -> Result<Option<FileHistory>, GitError> {
+        let (since, paths) = ((!since.is_empty()).then(|| since.into()), fields::files(self.fields));
+        self.git.history(self.remote, &HistoryRequest { head: self.head.into(), since, paths, is_deep }).await
+    }
+
+    /// Returns the history that `log` shows by itself.
+    fn anew(&self, log: &FileHistory, is_deep: bool, present: &Versions) -> VersionHistory {
+        let mut history =
+            VersionHistory { is_cut: log.start == HistoryStart::Cut, is_deep, ..VersionHistory::default() };
+        for (commit, files) in &log.revisions {
+            history.record(commit, &versions_in(self.fields, files));
+        }
+        history.record(self.head, present);
+        history
+    }
+
     async fn continued(
         &self,
         known: &VersionHistory,
-        since: Option<&str>,
+        since: &str,
+        is_deep: bool,
+        present: &Versions,
+    ) -> Result<Continued, GitError> {
+        let mut history = known.clone();
+        let Some(log) = self.log(since, is_deep).await? else {
+            (history.is_cut, history.is_deep) = (true, true);
+            history.record(self.head, present);
+            history.trim(present);
+            return Ok(Continued { history, is_seamless: true });
+        };
+        // In a busy repository, the last change of a quiet app may be older than all that is read.
+        let joins = log.start == HistoryStart::Cut
+            && !since.is_empty()
+            && log.revisions.first().is_some_and(|(_, oldest)| known.is_at(&versions_in(self.fields, oldest)));
+        let is_seamless = log.start.is_after_since() || joins;
+        ablate!(MergeIsForcePush => if let (HistoryStart::BehindMerge, Some(log)) = (log.start, self.log("", is_deep).await?) {
+            let mut history = self.anew(&log, is_deep, present);
+            history.keep(known, Ancestry::Rewritten);
+            return Ok(Continued { history, is_seamless: false });
+        });
+        if is_seamless {
+            history.has_merge |= log.start == HistoryStart::BehindMerge;
+            for (commit, files) in &log.revisions {
+                let versions = versions_in(self.fields, files);
+                history.expect_return(&versions, self.older);
+                history.record(commit, &versions);
+            }
+            history.record(self.head, present);
+        } else {
+            history = self.anew(&log, is_deep, present);
+            history.keep(known, if log.is_rewritten { Ancestry::Rewritten } else { Ancestry::Unknown });
+        }
+        history.trim(present);
+        Ok(Continued { history, is_seamless })
+    }
+
+    /// Adds what the whole log shows to a history that is complete up to the head.
+    async fn with_older(
+        &self,
+        recent: VersionHistory,
         is_deep: bool,
         present: &Versions,
     ) -> Result<VersionHistory, GitError> {
-        let paths = fields::files(self.fields);
-        let request = HistoryRequest { head: self.head.into(), since: since.map(str::to_owned), paths, is_deep };
-        let Some(log) = self.git.history(self.remote, &request).await? else {
-            let mut history = VersionHistory { is_cut: true, is_deep: true, ..known.clone() };
-            history.record(self.head, present);
-            history.trim(present);
-            return Ok(history);
-        };
-        let revisions: Vec<_> =
-            log.revisions.iter().map(|(id, files)| (&**id, versions_in(self.fields, files))).collect();
-        // In a busy repository, the last change of a quiet app may be older than all that is read.
-        let joins = log.start == HistoryStart::Cut
-            && since.is_some()
-            && revisions.first().is_some_and(|(_, oldest)| known.is_at(oldest));
-        let is_continuation = log.start == HistoryStart::Since || joins;
-        let mut history = if is_continuation {
-            known.clone()
-        } else {
-            VersionHistory { is_cut: log.start == HistoryStart::Cut, is_deep, ..VersionHistory::default() }
-        };
-        for (commit, versions) in &revisions {
-            history.record(commit, versions);
-        }
-        history.record(self.head, present);
-        if !is_continuation {
-            history.keep(known);
-        }
+        let Some(log) = self.log("", is_deep).await? else { return Ok(recent) };
+        let mut history = self.anew(&log, is_deep || recent.is_deep, present);
+        history.is_cut &= recent.is_cut;
+        history.keep(&recent, Ancestry::Kept);
         history.trim(present);
         Ok(history)
     }
@@ -168,7 +220,7 @@ impl Exchange {
         let Question { remote, target, earlier, .. } = &self.question;
         let last = self.last.as_ref().map(|last| &last.readings);
         let mut readings = Readings::default();
-        let own = Reader { git, remote, fields: &target.fields, head, needed: &self.needed };
+        let own = Reader { git, remote, fields: &target.fields, head, needed: &self.needed, older: &self.older };
         match own.read(&self.recorded.own, last.and_then(|last| last.own.as_ref())).await {
             Ok(reading) => readings.own = Some(reading),
             Err(why) => readings.fault = Some(why.to_string()),
@@ -203,7 +255,9 @@ impl Exchange {
         let head = self.head_of(git, remote, own_head).await?;
         let recorded = self.recorded.earlier.iter().find(|(name, _)| name == stage).map(|(_, history)| history.clone());
         let recorded = VersionHistory { upstream: Vec::new(), ..recorded.unwrap_or_default() };
-        Reader { git, remote, fields, head: &head, needed: &[] }.read(&recorded, last).await
+        Reader { git, remote, fields, head: &head, needed: &[], older: self.at_set_up.as_slice() }
+            .read(&recorded, last)
+            .await
     }
 
     /// Returns the histories as they are at this moment, before a status turns green or a pull request is merged.
@@ -219,7 +273,7 @@ impl Exchange {
         let request = HistoryRequest { head: head.into(), since, paths, is_deep: false };
         let Ok(Some(log)) = git.history(remote, &request).await else { return false };
         let released = fields::versions(&target.fields, &pending.release.values).unwrap_or_default();
-        log.start == HistoryStart::Since
+        log.start.is_after_since()
             && log.revisions.iter().any(|(_, files)| fields::versions_in(&target.fields, files) == released)
     }
 }

@@ -66,6 +66,9 @@ pub struct Exchange {
     pub(crate) recorded: Histories,
     /// The versions that the next stages have, and that the stage's own history should reach back to.
     pub(crate) needed: Vec<Versions>,
+    /// The versions that the later stages had at their set-up, and those that this one had.
+    pub(crate) older: Vec<Versions>,
+    pub(crate) at_set_up: Option<Versions>,
     /// The stages whose configuration is compared. `None`: there is no source, or a revert must not wait for that.
     pub(crate) sides: Option<Arc<Sides>>,
     /// The answer of the last run, from which this one takes what cannot have changed.

@@ -5,12 +5,12 @@ pub(crate) mod source;
 
 use std::sync::Arc;
 
+use konfidence_sdk_core::internal::eligibility::consent::is_by_hand;
 use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
+use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_STARTED, is_rollback};
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::marks::{
-    AUTOMATIC, Abort, CLEARANCE, Marked, REQUESTED_BY, ROLLBACK, wanted_generation,
-};
+use konfidence_sdk_core::internal::marks::{AUTOMATIC, Abort, CLEARANCE, Marked, wanted_generation};
 use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::stages::{git_target, targets_of};
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
@@ -131,8 +131,20 @@ impl View {
         Abort::of(&*self.stage, &self.wanted.vector).filter(|_| !self.is_active(&self.wanted.id))
     }
 
+    /// Returns the vectors that have been active, newest first.
+    pub(crate) fn activated(&self) -> &[String] {
+        self.stage.status.as_ref().map_or(&[], |status| &status.vector_history)
+    }
+
     pub(crate) fn is_rollback(&self) -> bool {
-        self.promotion.as_ref().is_some_and(|promotion| promotion.has(&ROLLBACK))
+        self.promotion.as_ref().is_some_and(|promotion| is_rollback(promotion, &*self.stage, self.activated()))
+    }
+
+    /// Returns the vector that the wanted one is to replace, if that is a rollback. An earlier release has not recorded it.
+    pub(crate) fn rolls_back_from(&self) -> Option<String> {
+        let started = self.stage.value(&ROLLBACK_STARTED).filter(|started| started.to == self.wanted.vector);
+        let in_git = || self.record.committed.as_ref().map(|release| release.vector.clone());
+        started.map(|started| started.from).or_else(in_git).filter(|_| self.is_rollback())
     }
 
     /// Returns whether the Stage asks for an earlier vector because a policy's watch has failed (G54).
@@ -143,9 +155,7 @@ impl View {
     /// Returns whether a person has named the wanted vector, by `promote` or `rollback`.
     pub(crate) fn is_asked_for_by_hand(&self) -> bool {
         let by_hand = self.promotion.as_ref().filter(|promotion| !promotion.has(&AUTOMATIC));
-        by_hand.is_some_and(|it| {
-            it.has(&ROLLBACK) || it.has(&REQUESTED_BY) || it.annotations().contains_key(annotation::OVERRULES)
-        })
+        by_hand.is_some_and(|promotion| self.is_rollback() || is_by_hand(promotion))
     }
 
     /// Returns the versions that git has had, as they were last recorded.

@@ -5,7 +5,9 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::holds::{HELD, OFFER, promoted_by};
+use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_sdk_core::store::{Index, Query, StoreError, Strict};
 use konfidence_types::VectorPromotion;
@@ -63,6 +65,23 @@ impl View {
         let source = self.source_name().and_then(find);
         let chain = std::iter::successors(source, move |stage| find(named_by(stage.target.as_ref()?)?));
         chain.take(self.siblings.len())
+    }
+
+    /// Returns the versions that an app had at its set-up in the stages after this one.
+    ///
+    /// A later stage may have been ahead of this one, so what is being released here does not count.
+    pub(crate) fn versions_of_later_stages(&self) -> Vec<Versions> {
+        let mut names = vec![&*self.landscape];
+        for _ in &self.siblings {
+            let follows =
+                |it: &&Sibling| it.target.as_ref().and_then(named_by).is_some_and(|name| names.contains(&name));
+            let next = self.siblings.iter().filter(follows).find(|sibling| !names.contains(&&*sibling.name));
+            names.extend(next.map(|sibling| &*sibling.name));
+        }
+        let later = self.siblings.iter().filter(|sibling| names.contains(&&*sibling.name));
+        let first = later.filter_map(|sibling| Some(InGit::of(sibling.stage.as_deref()?).first_vector()?.to_owned()));
+        let released = self.record.pending.as_ref().map(|pending| &pending.release.vector);
+        first.filter(|vector| Some(vector) != released).filter_map(|vector| Versions::in_name(&vector)).collect()
     }
 
     /// Returns whether a vector that is no revert and no rollback has yet to be committed or merged.

@@ -123,7 +123,7 @@ impl Git for MemoryGit {
     async fn history(&self, _: &Remote, request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
         let repository = self.lock();
         repository.trees.get(&request.head).ok_or_else(|| missing("commit", &request.head))?;
-        let mut history = FileHistory { revisions: Vec::new(), start: HistoryStart::Root };
+        let mut history = FileHistory { revisions: Vec::new(), start: HistoryStart::Root, is_rewritten: false };
         for commit in repository.ancestry(&request.head) {
             if request.since.as_ref() == Some(&commit.id) {
                 history.start = HistoryStart::Since;
@@ -136,6 +136,7 @@ impl Git for MemoryGit {
             }
         }
         history.revisions.reverse();
+        history.is_rewritten = request.since.is_some() && history.start == HistoryStart::Root;
         Ok(Some(history))
     }
 

@@ -103,7 +103,7 @@ pub struct LoggedCommit {
 pub struct HistoryRequest {
     /// The commit at which the history ends.
     pub head: String,
-    /// The commit after which it begins, if that is among the first parents of `head`.
+    /// The commit after which it begins, if that is an ancestor of `head`.
     pub since: Option<String>,
     /// The files.
     pub paths: Vec<String>,
@@ -119,6 +119,9 @@ pub struct FileHistory {
     pub revisions: Vec<(String, Files)>,
     /// Where it begins.
     pub start: HistoryStart,
+    /// Whether `since` is known to be no ancestor of the head, as after a force-push. Only then do the rules withdraw a version
+    /// that they have recorded and that this history lacks.
+    pub is_rewritten: bool,
 }
 
 /// Where a [`FileHistory`] begins.
@@ -132,6 +135,15 @@ pub enum HistoryStart {
     /// At a limit of the implementation. The first revision then has the oldest texts that are known.
     #[default]
     Cut,
+    /// After the commit `since`, which is behind another parent of a merge than the first. `git pull` makes such merges. The
+    /// revisions follow that parent, and include the merge.
+    BehindMerge,
+}
+
+impl HistoryStart {
+    pub(crate) fn is_after_since(self) -> bool {
+        matches!(self, Self::Since | Self::BehindMerge)
+    }
 }
 
 /// A failed request. Its text names the cause and the remedy, and has no credentials.

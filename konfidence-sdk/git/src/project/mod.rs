@@ -45,7 +45,7 @@ pub mod internal {
     pub use crate::new_apps::APPS_JOINED;
     /// Its name in earlier releases.
     pub use crate::review::LandscapeStage as Placed;
-    pub use crate::review::{LandscapeStage, Review, Run, review, warnings_of_versions};
+    pub use crate::review::{LandscapeStage, Review, RollbackReason, Run, review, warnings_of_versions};
     pub use konfidence_sdk_core::internal::provenance;
 }
 

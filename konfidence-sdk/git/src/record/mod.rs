@@ -95,6 +95,9 @@ pub(crate) struct Release {
     pub(crate) required: BTreeSet<String>,
     /// Whether it is a revert or a rollback. Those do not wait for a hook to run again.
     pub(crate) goes_back: bool,
+    /// If it is a rollback: the vector that it leaves, which counts as rolled back once git has this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) left: Option<String>,
     /// A commit that has the values, if one is known.
     pub(crate) commit: Option<String>,
     /// The page of its commit or pull request. `None`: git had the values already.

@@ -9,12 +9,13 @@ mod text;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{self, Candidate, Effect, SourceHealth, tags};
+use konfidence_sdk_core::internal::eligibility::{self, Candidate, tags};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::apps::IN_GIT;
 use konfidence_sdk_core::internal::marks::configuration::{Comparison, id};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
+use konfidence_sdk_core::internal::marks::rollbacks::is_rollback;
+use konfidence_sdk_core::internal::marks::{Marked, REQUESTED_BY, ROLLBACK, is_rolled_back, vector_history};
 use konfidence_sdk_core::internal::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::promotion::split_vector;
@@ -52,6 +53,11 @@ impl LandscapeStage {
     pub fn app(&self) -> Option<&str> {
         self.stage.metadata.name.as_deref().filter(|_| self.stage.has(&IN_GIT))
     }
+
+    /// Returns whether `promotion` is a rollback to a vector that has run here.
+    pub fn is_rolled_back_by(&self, promotion: &VectorPromotion) -> bool {
+        promotion.has(&ROLLBACK) && is_rollback(promotion, &*self.stage, &vector_history(&self.stage))
+    }
 }
 
 /// What an approver has to know about one promotion. Its texts are not escaped.
@@ -81,6 +87,26 @@ pub struct Review {
     pub not_examined: Vec<String>,
     /// The configuration that came with it, and that the target lacks. `None`: that was not compared, which for an app takes one poll.
     pub configuration: Option<Configuration>,
+    /// Who has asked for it and why, if it is a rollback.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<RollbackReason>,
+}
+
+/// The author of a rollback, and the reason that they have given.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct RollbackReason {
+    /// The user. `None`: a policy's watch has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// The reason.
+    pub reason: String,
+}
+
+impl std::fmt::Display for RollbackReason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} has asked for this rollback: {}", self.by.as_deref().unwrap_or("a policy"), self.reason)
+    }
 }
 
 impl Review {
@@ -170,6 +196,10 @@ pub fn review(
         runs,
         not_examined,
         configuration: list.map(Configuration::of),
+        rollback: promotion
+            .value(&ROLLBACK)
+            .filter(|_| target.is_rolled_back_by(promotion))
+            .map(|reason| RollbackReason { by: promotion.value(&REQUESTED_BY), reason }),
     }
 }
 
@@ -180,7 +210,8 @@ fn configuration_of<'a>(
     target: &'a LandscapeStage,
 ) -> Option<&'a Comparison> {
     let list = target.ledger.configuration.as_ref()?;
-    let is_from_source = promotion.spec.source.landscape.as_ref() == Some(&list.source) && !promotion.has(&ROLLBACK);
+    let is_from_source =
+        promotion.spec.source.landscape.as_ref() == Some(&list.source) && !target.is_rolled_back_by(promotion);
     (is_from_source && list.replaces == id(&target.ledger.present()?) && list.covers.contains(&id(next)))
         .then_some(list)
 }
@@ -232,19 +263,12 @@ fn of_versions(
 fn objections(promotion: &VectorPromotion, target: &LandscapeStage, others: &[&LandscapeStage]) -> Vec<String> {
     let vector = &promotion.spec.vector;
     let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
-    let facts = source.filter(|_| !promotion.has(&ROLLBACK)).and_then(|source| {
-        let found =
-            Candidate::between((&target.landscape, &*target.stage), (&source.landscape, &*source.stage), vector)?;
-        Some((source, found))
-    });
-    let Some((source, (mut candidate, histories))) = facts else { return Vec::new() };
+    let Some(source) = source.filter(|_| !target.is_rolled_back_by(promotion)) else { return Vec::new() };
     let ledgers: Vec<_> = [source].into_iter().chain(others).map(|stage| &stage.ledger).collect();
-    let without_pods = SourceHealth::recorded(&candidate, vector, &ledgers, &[]).without_pods;
-    candidate.source = SourceHealth { without_pods, ..SourceHealth::default() };
-    // An approver should know that also where no setting holds the version for it.
-    candidate.settings.requires_running_pod = true;
-    let found = eligibility::objections(&candidate, &histories).into_iter();
-    found.filter(|objection| objection.effect >= Effect::Held).map(|objection| objection.text).collect()
+    let facts =
+        Candidate::reviewed((&target.landscape, &*target.stage), (&source.landscape, &*source.stage), vector, &ledgers);
+    let found = facts.into_iter().flat_map(|(candidate, histories)| eligibility::objections(&candidate, &histories));
+    found.map(|objection| objection.text).collect()
 }
 
 /// Returns what the tags of `vector` say against it in `target`: a downgrade, an app's lost hotfix, or a version that a database does not survive.

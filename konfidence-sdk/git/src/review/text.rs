@@ -24,8 +24,14 @@ impl fmt::Display for Run {
 impl Review {
     /// Returns it for a pull request.
     pub(crate) fn markdown(&self) -> String {
-        let mut lines: Vec<_> =
-            self.warnings.iter().map(|warning| format!("> **Warning:** {}\n", prose(warning))).collect();
+        let mut lines = Vec::from_iter(self.rollback.as_ref().map(|rollback| {
+            let author = rollback.by.as_deref().map_or("A policy".into(), code);
+            format!(
+                "### This is a rollback\n\n{author} has asked for it, with this reason: {}\n",
+                code(&rollback.reason)
+            )
+        }));
+        lines.extend(self.warnings.iter().map(|warning| format!("> **Warning:** {}\n", prose(warning))));
         lines.push("### Changes\n".into());
         for change in self.changes.iter().flatten() {
             let [from, to] = [&change.from, &change.to].map(|version| code(version.as_deref().unwrap_or_default()));

@@ -86,6 +86,7 @@ pub fn reviews_of(
     promotions.sort_by_cached_key(|promotion| {
         let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
         (
+            !target.is_rolled_back_by(promotion),
             is_futile(promotion, source.map(|source| &*source.stage), &target.stage),
             is_renewal(promotion),
             Reverse(promotion.spec.sequence),

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use konfidence_sdk_core::internal::marks::holds::Hold;
-use konfidence_sdk_core::internal::marks::{Abort, Recall, is_active};
+use konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_STARTED;
+use konfidence_sdk_core::internal::marks::{Abort, Marked, Recall, is_active};
 use konfidence_sdk_core::internal::versions::{Versions, abbreviated, committed_changes, tag};
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, RETURNED};
@@ -104,6 +105,9 @@ pub struct Next {
     /// The URL of the open pull request that releases this version, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
+    /// Whether this version is the target of a rollback that git has yet to get.
+    #[serde(rename = "isRollback", skip_serializing_if = "std::ops::Not::not")]
+    pub is_rollback: bool,
 }
 
 impl Cell {
@@ -118,8 +122,10 @@ impl fmt::Display for Cell {
         if self.state != State::Running {
             write!(f, " {}", self.state)?;
         }
-        self.next.iter().try_for_each(|Next { version, state, .. }| match state {
+        self.next.iter().try_for_each(|Next { version, state, is_rollback, .. }| match state {
+            State::Aborted if *is_rollback => write!(f, " (rollback to {} {state})", abbreviated(version)),
             State::Failed | State::Aborted => write!(f, " ({} {state})", abbreviated(version)),
+            _ if *is_rollback => write!(f, " → {} {state} (rollback)", abbreviated(version)),
             _ => write!(f, " → {} {state}", abbreviated(version)),
         })
     }
@@ -166,6 +172,7 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
                 state: State::Deploying,
                 promotion: None,
                 link: None,
+                is_rollback: false,
             }));
         } else if cell.state == State::Running && ledger.hotfixes.contains(name) {
             cell.state = State::Hotfix;
@@ -202,13 +209,23 @@ fn state_in_git(landscape_stage: &LandscapeStage, vector: &str, is_failing: bool
 fn uncommitted(landscape_stage: &LandscapeStage, version: String) -> Next {
     let stage = &*landscape_stage.stage;
     let request = reported(stage, COMMIT).filter(|commit| commit.reason == WaitingForMerge.as_str());
+    let is_rollback = stage.has(&ROLLBACK_STARTED);
+    // Git has had the target of a rollback before, which does not mean that this attempt has failed there.
+    let has_failed =
+        |vector: &str| landscape_stage.ledger.entry(vector).is_some_and(|it| !is_rollback || it.failing.is_some());
     let progress = match Abort::of(stage, &stage.spec.vector) {
-        Some(abort) if abort.by.is_empty() && landscape_stage.ledger.entry(&abort.vector).is_some() => State::Failed,
+        Some(abort) if abort.by.is_empty() && has_failed(&abort.vector) => State::Failed,
         Some(_) => State::Aborted,
         None if Hold::of(stage).is_some() => State::Held,
         None if request.is_some() => State::WaitsForMerge,
         None if reported(stage, STALLED).is_some() => State::Held,
         None => State::Deploying,
     };
-    Next { version, state: progress, promotion: None, link: request.map(|request| request.message.clone()) }
+    Next {
+        version,
+        state: progress,
+        promotion: None,
+        link: request.map(|request| request.message.clone()),
+        is_rollback,
+    }
 }

@@ -4,7 +4,7 @@ use konfidence_sdk_core::internal::eligibility::FAILING;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::holds::OFFER;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::{Abort, Marked, awaits_source, has_withdrawn};
+use konfidence_sdk_core::internal::marks::{Abort, Marked, ROLLBACK, awaits_source, has_withdrawn};
 use konfidence_types::condition_type::STALLED;
 use konfidence_types::{Stage, VectorPromotion};
 
@@ -19,6 +19,9 @@ use crate::promotion::PromotionOverview;
 /// name.
 pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &Stage) -> bool {
     let vector = &promotion.spec.vector;
+    if promotion.has(&ROLLBACK) {
+        return false;
+    }
     if let Some(offer) = promotion.value(&OFFER).filter(|offer| offer.renews.is_some()) {
         return offer.shown.is_some_and(|keys| keys.contains(FAILING));
     }

@@ -10,6 +10,8 @@ mod cells;
 mod decisions;
 mod listing;
 mod notes;
+mod rollbacks;
+mod spread;
 mod table;
 
 use std::sync::Arc;
@@ -28,19 +30,21 @@ pub use self::notes::Note;
 pub use self::table::{Row, VersionTable};
 use super::entry::Entry;
 use super::{Project, ProjectError, ReleaseStore};
-pub use crate::git::project::internal::{ChangedKey, Configuration, Review, Run};
+pub use crate::git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
 use crate::git::project::internal::{LandscapeStage, review};
 use crate::promotion::Phase;
 use crate::store::{Key, Query, StoreError};
 
 /// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
 pub mod internal {
+    pub use konfidence_sdk_core::internal::marks::rollbacks::in_git;
     pub use konfidence_sdk_core::internal::versions::{abbreviated, tag};
 
     pub use super::candidates::{reviews_of, with_version};
     pub use super::decisions::is_futile;
     pub use super::listing::Listing;
     pub use super::notes::summary;
+    pub use super::rollbacks::{RollbackState, way_on};
     pub use super::table::{hide_settled_apps, table};
     /// The former name of `LandscapeStage`, kept for compatibility.
     pub use crate::git::project::internal::LandscapeStage as Placed;
@@ -93,7 +97,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 
     /// Returns a review of each unfinished promotion of `app` to the Landscape `stage`, newest first.
     ///
-    /// Candidates that have failed in their source stage are listed last. In a project that lists `components` instead
+    /// A rollback is listed first, and candidates that have failed in their source stage are listed last. In a project that lists `components` instead
     /// of `apps`, pass a component's name as `app` to get the promotions that change this component.
     ///
     /// # Errors

@@ -137,11 +137,20 @@ pub(super) fn of_policies(gates: &StageGates) -> Vec<String> {
     let is_checked = gates.rollout.as_ref().is_some_and(|rollout| !rollout.is_aborted && rollout.step > 0);
     let mut texts = Vec::new();
     for fact in gates.facts() {
-        if ["policy", "traffic"].contains(&fact.topic) || (fact.topic == "rollout" && is_checked) {
+        if fact.topic == "policy"
+            || (fact.topic == "traffic" && gates.uncommitted.is_empty())
+            || (fact.topic == "rollout" && is_checked)
+        {
             texts.push([&fact].into_iter().chain(&fact.facts).map(of_fact).collect::<Vec<_>>().join("; "));
         }
     }
-    let frozen = gates.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.passes());
+    for release in &gates.uncommitted {
+        let closed = release.gates.iter().filter(|gate| !gate.is_open);
+        texts.extend(closed.map(|gate| format!("for {}, {}", release.vector, of_fact(&gate.fact()))));
+    }
+    let is_named = |name: &str| gates.uncommitted.iter().flat_map(|it| &it.gates).any(|gate| gate.name == name);
+    let frozen =
+        gates.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.passes() && !is_named(&gate.name));
     texts.extend(frozen.map(|gate| of_fact(&gate.fact())));
     texts
 }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::{ADOPTED, InGit};
 use konfidence_sdk_core::internal::marks::holds::is_renewal;
+use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_types::{VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
@@ -14,10 +14,10 @@ use serde::Serialize;
 
 use super::cells::{self, Cell, Next, State};
 use super::notes::{self, Note};
-use super::{LandscapeStage, Review, decisions, review};
+use super::{LandscapeStage, Review, decisions, review, rollbacks};
 use crate::kernel::Remedy;
-use crate::policy::StageGates;
-use crate::promotion::{FlowOverview, Overview, WaitOverview};
+use crate::policy::{GateState, StageGates};
+use crate::promotion::{FlowOverview, Overview, PromotionOverview, WaitOverview};
 
 /// Maximum number of rows of a table that also shows the apps which are the same in all stages.
 const MAX_WHOLE: usize = 10;
@@ -34,10 +34,10 @@ pub struct VersionTable {
     pub stages: Vec<String>,
     /// One row for each component, sorted by name.
     pub rows: Vec<Row>,
-    /// Messages that explain why versions have failed or are waiting, most urgent first.
+    /// Messages that explain why versions have failed or are waiting. Those about rollbacks come first, and then the most urgent.
     pub notes: Vec<Note>,
-    /// The reviews that need a user's decision: the newest candidate of each flow, if that candidate is waiting for
-    /// approval.
+    /// The reviews that need a user's decision: each rollback that is waiting for approval, and then the newest
+    /// candidate of each flow, if that candidate is waiting for approval.
     pub decisions: Vec<Review>,
 }
 
@@ -92,6 +92,10 @@ struct Builder<'a> {
     flows: BTreeMap<(&'a str, &'a str), &'a [FlowOverview]>,
     gates: BTreeMap<(&'a str, &'a str), &'a StageGates>,
     promotions: BTreeMap<String, &'a VectorPromotion>,
+    /// The newest rollback of each Stage.
+    rollbacks: BTreeMap<(&'a str, &'a str), &'a VectorPromotion>,
+    /// The notes about those, which precede all others.
+    first_notes: Vec<Note>,
     now: Timestamp,
     table: VersionTable,
 }
@@ -107,11 +111,18 @@ pub fn table(
     now: Timestamp,
 ) -> VersionTable {
     let listed = overview.chains.iter().flat_map(|chain| &chain.stages);
+    let mut rollbacks: Vec<_> = promotions.iter().filter(|promotion| promotion.has(&ROLLBACK)).collect();
+    rollbacks.sort_by_key(|promotion| (promotion.creation_timestamp(), promotion.spec.sequence));
     let mut builder = Builder {
         project: &overview.project,
         flows: listed.map(|stage| ((&*stage.landscape, &*stage.name), &*stage.flows)).collect(),
         gates: gates.iter().map(|gates| ((&*gates.stage.landscape, &*gates.stage.name), gates)).collect(),
         promotions: promotions.iter().map(|promotion| (promotion.name_any(), &**promotion)).collect(),
+        rollbacks: rollbacks
+            .into_iter()
+            .map(|it| ((&*it.spec.target.landscape, &*it.spec.target.name), &**it))
+            .collect(),
+        first_notes: Vec::new(),
         now,
         table: VersionTable { stages: in_order(overview, stages), ..VersionTable::default() },
     };
@@ -130,6 +141,8 @@ pub fn table(
     }));
     table.notes.extend(templates.iter().flat_map(|template| notes::of_new_apps(template)));
     notes::merge(&mut table.notes);
+    table.notes.splice(..0, builder.first_notes);
+    table.decisions.sort_by_key(|review| review.rollback.is_none());
     table
 }
 
@@ -221,40 +234,63 @@ impl Builder<'_> {
             let candidates =
                 flow.promotions.iter().filter_map(|shown| Some((shown, *self.promotions.get(&shown.name)?)));
             // A held vector is offered again after the newer ones were, and is still the older version.
-            let newest = candidates
+            let (rollbacks, releases): (Vec<_>, Vec<_>) = candidates
                 .filter(|(_, stored)| {
                     !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &landscape_stage.stage)
                 })
-                .min_by_key(|(_, stored)| is_renewal(stored));
-            let Some((shown, stored)) = newest else { continue };
-
-            let review = review(stored, landscape_stage, others, None, self.now);
-            let own_gates = gates.map(|gates| gates.of_promotion(&shown.name)).unwrap_or_default();
-            let state = decisions::state(shown, own_gates);
-            add_candidate(&mut cells, &review, state);
-            // The cell says these, and each gate has a note of its own.
-            let waits =
-                shown.waits.iter().filter(|wait| !["Approval", "Policy", "SourceNotActive"].contains(&wait.reason));
-            let waits = waits.map(|wait| notes::with_remedy(&wait.text, wait.remedy.as_ref()));
-            let closed = own_gates.iter().filter(|gate| !gate.passes()).map(|gate| notes::of_fact(&gate.fact()));
-            let app = std::slice::from_ref(&review.app);
-            self.table
-                .notes
-                .extend(waits.chain(closed).map(|text| Note::new(self.project, landscape_stage, app, state, &text)));
-            self.table.decisions.extend((state == State::WaitsForApproval).then_some(review));
+                .partition(|(_, stored)| landscape_stage.is_rolled_back_by(stored));
+            let newest = releases.into_iter().min_by_key(|(_, stored)| is_renewal(stored));
+            for (shown, stored) in rollbacks.into_iter().take(1).chain(newest) {
+                let review = review(stored, landscape_stage, others, None, self.now);
+                let own_gates = gates.map(|gates| gates.of_promotion(&shown.name)).unwrap_or_default();
+                self.add_candidate(landscape_stage, &mut cells, (shown, own_gates), review);
+            }
+        }
+        let rollback = self.rollbacks.get(&key).filter(|it| landscape_stage.is_rolled_back_by(it));
+        if let Some((state, text)) =
+            rollback.and_then(|it| rollbacks::note(it, &landscape_stage.stage, gates, self.now))
+        {
+            let apps = landscape_stage.app().map_or(apps.clone(), |app| vec![app.into()]);
+            self.first_notes.push(Note::new(self.project, landscape_stage, &apps, state, &text));
         }
         self.table.notes.extend(texts.iter().map(|text| Note::new(self.project, landscape_stage, &apps, state, text)));
         cells
     }
+
+    /// Adds a promotion that has not started, with what it waits for.
+    fn add_candidate(
+        &mut self,
+        landscape_stage: &LandscapeStage,
+        cells: &mut BTreeMap<String, Cell>,
+        (shown, gates): (&PromotionOverview, &[GateState]),
+        review: Review,
+    ) {
+        let state = decisions::state(shown, gates);
+        add_to_cells(cells, &review, state);
+        // The cell says these, and each gate has a note of its own.
+        let waits = shown.waits.iter().filter(|wait| !["Approval", "Policy", "SourceNotActive"].contains(&wait.reason));
+        let waits = waits.map(|wait| notes::with_remedy(&wait.text, wait.remedy.as_ref()));
+        let closed = gates.iter().filter(|gate| !gate.is_open).map(|gate| notes::of_fact(&gate.fact()));
+        let app = std::slice::from_ref(&review.app);
+        let notes = waits.chain(closed).map(|text| Note::new(self.project, landscape_stage, app, state, &text));
+        self.table.notes.extend(notes);
+        self.table.decisions.extend((state == State::WaitsForApproval).then_some(review));
+    }
 }
 
-fn add_candidate(cells: &mut BTreeMap<String, Cell>, review: &Review, state: State) {
+fn add_to_cells(cells: &mut BTreeMap<String, Cell>, review: &Review, state: State) {
     for change in review.changes.iter().flatten() {
         if let Some((cell, version)) = cells.get_mut(&change.component).zip(change.to.clone()) {
             // The Stage may ask for the same version already, which is held until this promotion has passed.
             let held = cell.next.pop_if(|next| next.version == version && next.state == State::Held);
             let link = held.and_then(|held| held.link);
-            cell.next.push(Next { version, state, promotion: Some(review.promotion.clone()), link });
+            cell.next.push(Next {
+                version,
+                state,
+                promotion: Some(review.promotion.clone()),
+                link,
+                is_rollback: review.rollback.is_some(),
+            });
         }
     }
 }

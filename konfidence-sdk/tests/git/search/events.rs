@@ -315,10 +315,13 @@ impl Running<'_> {
             RollBackStaging => has_happened = world.roll_back("staging", Gatekeeper)?,
             RollBackSibling => has_happened = world.roll_back("qa", Gatekeeper)?,
             MergeAndRollBack => {
+                // Without time passing, no poll is due, so the rollback starts first.
+                self.reconcile()?;
                 has_happened = world.merge(|stage, _| stage == "prod");
                 if has_happened {
                     world.judge_commits()?;
                     world.roll_back("prod", Gatekeeper)?;
+                    self.reconcile()?;
                 }
             }
             Override => has_happened = world.override_freeze()?,

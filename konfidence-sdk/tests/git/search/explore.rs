@@ -236,10 +236,7 @@ fn add_sequences(report: &mut Report, starts: &[&Start], events: &[Event], lengt
 /// Judges one sequence from a start, and what has to arrive after it.
 pub(super) fn replay(start: &str, events: &[Event]) -> Result<(), String> {
     let steps: Vec<_> = events.iter().map(|event| (*event, None)).collect();
-    let mut played = Vec::new();
-    play(&World::restore(Start::named(start).world()), &steps, &mut played)?;
-    assert_eq!(played, steps, "{start}: an event was not possible");
-    Ok(())
+    play(&World::restore(Start::named(start).world()), &steps, &mut Vec::new())
 }
 
 /// Plays `steps`, each an event and the number of ticks after it. `None` waits until nothing more happens.

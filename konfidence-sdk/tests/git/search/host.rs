@@ -5,8 +5,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use konfidence_sdk::git::{
-    Changes, Commit, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest, ListedPullRequest, LoggedCommit,
-    MemoryGit, PullRequest, PullRequestState, Remote,
+    Changes, Commit, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest, HistoryStart, ListedPullRequest,
+    LoggedCommit, MemoryGit, PullRequest, PullRequestState, Remote,
 };
 use serde::{Deserialize, Serialize};
 
@@ -264,7 +264,19 @@ impl Git for Host {
     }
 
     async fn history(&self, remote: &Remote, request: &HistoryRequest) -> Result<Option<FileHistory>, GitError> {
-        self.answer()?.history(remote, request).await
+        let Some(history) = self.answer()?.history(remote, request).await? else { return Ok(None) };
+        let merges = self.forks.lock().unwrap().clone();
+        for (merge, second_parent) in merges.into_iter().flatten().rev().filter(|_| history.is_rewritten) {
+            let (mut newer, mut older) = (request.clone(), request.clone());
+            (newer.since, older.head) = (Some(merge), second_parent);
+            let Some(newer) = self.git.history(remote, &newer).await?.filter(|it| !it.is_rewritten) else { continue };
+            let Some(older) = self.history(remote, &older).await?.filter(|it| !it.is_rewritten) else { continue };
+            let mut history = FileHistory::default();
+            (history.start, history.revisions) =
+                (HistoryStart::BehindMerge, [older.revisions, newer.revisions].concat());
+            return Ok(Some(history));
+        }
+        Ok(Some(history))
     }
 
     async fn push(&self, _: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {

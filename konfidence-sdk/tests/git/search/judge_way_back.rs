@@ -1,7 +1,7 @@
 //! What the judge requires of reverts and rollbacks: that they go to the right version, and that they happen.
 
 use super::facts::{Change, Facts, Outcome, Writer};
-use super::judge::last_withdrawal;
+use super::judge::{last_withdrawal, numbers};
 
 /// Returns whether `stage` has clearly gone back from `version`. After the revert of a revert, either answer is right.
 fn has_gone_back(facts: &Facts, stage: &str, version: &str) -> bool {
@@ -77,10 +77,14 @@ pub(super) fn judge_answer(facts: &Facts, stage: &str, answer: Option<&str>) -> 
             return Err("a repeated rollback does not keep its target".into());
         }
     }
+    // To take a lower version is to go back, also if the stage has never had that.
+    let is_due = |change: &Change| {
+        has_run_well(facts, stage, &change.version) && numbers(&change.version) < numbers(&present.version)
+    };
     match answer {
         // A person who comes after an automatic revert probably means the version that has just left.
         None if has_just_reverted(facts, stage) => Ok(()),
-        None if earlier(facts, stage).any(|change| has_run_well(facts, stage, &change.version)) => {
+        None if earlier(facts, stage).any(is_due) => {
             Err("a rollback is refused although an earlier version ran well".into())
         }
         None => Ok(()),

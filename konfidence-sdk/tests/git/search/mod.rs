@@ -8,10 +8,12 @@
 //! | `facts`, `judge`, `judge_way_back` | what has really happened, and what that allows |
 //! | `explore` | the search itself, and random sequences |
 //! | `short`, `long` | what `cargo test` and CI run, and what the part `searches` has |
+//! | `way_back`, `ablation` | what people are told about reverts and rollbacks, and what each of their rules prevents |
 //! | `released` | a project that an earlier release has left behind |
 
 #![expect(clippy::redundant_closure_for_method_calls, reason = "a path to a method of `Running` has one lifetime only")]
 
+mod ablation;
 mod all_pull_requests;
 mod clusters;
 mod events;
@@ -26,6 +28,7 @@ mod released;
 mod setup;
 mod short;
 mod starts;
+mod way_back;
 mod world;
 
 use futures::FutureExt;

@@ -1,5 +1,7 @@
 //! What people and CI ask of Konfidence and of the git host, with the facts that follow from its answers.
 
+use std::sync::Arc;
+
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
 use konfidence_sdk::project::{ProjectError, Request};
@@ -24,6 +26,14 @@ impl World {
         Policies::over(self.store.clone()).with_clock(self.clock.clone())
     }
 
+    pub(super) fn stage(landscape: &str) -> StageName {
+        StageName::new("shop", landscape, "cart")
+    }
+
+    pub(super) fn promotion(&self, name: &str) -> Option<Arc<VectorPromotion>> {
+        ready(self.store.get(&Key::<VectorPromotion>::new("shop", name))).unwrap()
+    }
+
     /// Returns the version that `stage` has with `vector`, which may lack the second image.
     fn version_of(&self, stage: &str, vector: &str) -> String {
         let present = self.facts().present(stage).version.clone();
@@ -39,7 +49,7 @@ impl World {
         if self.facts().gate == Some(Gate::Report) {
             let report = CheckReport::new("scan", format!("git//versions:cart={version}"), has_passed, "");
             let author = Author::new("scanner", Vec::new());
-            ready(self.policies().report(&StageName::new("shop", "prod", "cart"), &report, &author)).unwrap();
+            ready(self.policies().report(&Self::stage("prod"), &report, &author)).unwrap();
         }
     }
 
@@ -126,10 +136,8 @@ impl World {
         let Some(version) = rollback.as_ref().map(|it| it.to.clone()).or(proposed.map(|(.., version)| version)) else {
             return Ok(false);
         };
-        let promotion = rollback.and_then(|rollback| {
-            ready(self.store.get(&Key::<VectorPromotion>::new("shop", rollback.promotion))).unwrap()
-        });
-        let (stage, author) = (StageName::new("shop", "prod", "cart"), Author::new("gina", Vec::new()));
+        let promotion = rollback.and_then(|rollback| self.promotion(&rollback.promotion));
+        let (stage, author) = (Self::stage("prod"), Author::new("gina", Vec::new()));
         let (gates, day) = (["holidays".to_owned()], GoDuration::from_secs(24 * 3600));
         ready(self.policies().override_gates(&stage, promotion.as_deref(), &gates, day, &author, "an incident"))
             .map_err(|_| "a gatekeeper cannot override the freeze")?;

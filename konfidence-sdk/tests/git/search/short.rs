@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::events::Event::{self, *};
 use super::facts::Writer;
-use super::starts::{APPROVAL, STARTS, Start};
+use super::starts::{APPROVAL, STARTS, Start, WAY_BACK};
 use super::world::World;
 use super::{explore, ready};
 
@@ -19,6 +19,12 @@ fn every_single_event_is_safe() {
 #[ignore = "slow, so `cargo xtask test` runs it"]
 fn a_few_random_sequences_are_safe() {
     assert!(explore::random_sequences(&STARTS, &Event::FURTHER, 24, 0..STARTS.len()).faults.is_empty());
+}
+
+#[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
+fn the_way_back_gets_through_after_two_events() {
+    assert!(explore::every_way_back(&WAY_BACK.each_ref(), 2).faults.is_empty());
 }
 
 impl World {
@@ -216,10 +222,11 @@ fn v35_a_rollback_goes_to_a_version_that_was_overtaken_before_it_ran() {
 }
 
 #[test]
-fn v35_a_rollback_does_not_skip_the_version_that_waits_to_return() {
+fn v35_a_rollback_takes_over_the_version_that_waits_to_return() {
     let world = story("prod waits for its sync", &[Recover, Hotfix, Approve], "1.1.1", "1.1.0 waits for merge");
-    let refusal = ready(world.project().roll_back("prod", "cart", None, &Request::by("anna").comment("slow")));
-    assert!(refusal.is_err_and(|why| why.to_string().contains("cart=1.1.0, is already waiting")));
+    world.play(&[RollBack]);
+    assert!(world.told().contains("1.1.0 waits for merge (rollback)"), "{}", world.told());
+    assert!(world.host.description_of(&world.host.green_pull_requests()[0].0).contains("This is a rollback"));
 }
 
 #[test]

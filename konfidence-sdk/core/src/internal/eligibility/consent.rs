@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
 use crate::internal::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
-use crate::internal::marks::{AUTOMATIC, Marked, REQUESTED_BY, ROLLBACK};
+use crate::internal::marks::{AUTOMATIC, Marked, REQUESTED_BY};
 use crate::internal::versions::split_vector;
 
 /// The condition whose message is the comment of an approval, and nothing else.
@@ -44,20 +44,27 @@ pub struct Consent {
     pub shown: Option<BTreeSet<String>>,
 }
 
+/// Returns whether a person has named the vector of `promotion`.
+pub fn is_by_hand(promotion: &VectorPromotion) -> bool {
+    !promotion.has(&AUTOMATIC) && promotion.has(&REQUESTED_BY)
+        || promotion.annotations().contains_key(annotation::OVERRULES)
+}
+
 impl Consent {
+    /// Returns that of a vector about which nobody has decided yet.
+    pub(super) fn none(origin: Origin) -> Self {
+        Self { origin, ..Self::default() }
+    }
+
+    /// A promotion cannot vouch for being a rollback, so the origin is never [`Origin::Return`].
     pub fn of(promotion: &VectorPromotion) -> Self {
-        let is_by_hand = !promotion.has(&AUTOMATIC) && promotion.has(&REQUESTED_BY)
-            || promotion.annotations().contains_key(annotation::OVERRULES);
+        let is_by_hand = is_by_hand(promotion);
         let approved_at = promotion.status.as_ref().and_then(|status| Some(status.approval.as_ref()?.approved_at.0));
         let named_at = promotion.creation_timestamp().filter(|_| is_by_hand).map(|time| time.0);
         let offer = promotion.value(&OFFER);
         let comment = comment_of(promotion).unwrap_or_default();
         Self {
-            origin: match is_by_hand {
-                _ if promotion.has(&ROLLBACK) => Origin::Return,
-                true => Origin::Person,
-                false => Origin::Flow,
-            },
+            origin: if is_by_hand { Origin::Person } else { Origin::Flow },
             source: promotion.spec.source.landscape.clone(),
             lacks_approval: !promotion.status.as_ref().is_some_and(is_approved),
             decided_at: approved_at.or(named_at),

@@ -17,7 +17,7 @@ pub mod tags;
 #[cfg(test)]
 mod tests;
 
-pub use candidate::{AppFacts, Candidate, Histories, Settings, SourceHealth};
+pub use candidate::{AppFacts, Candidate, Histories, Place, Settings, SourceHealth, awaited_rollback};
 pub use consent::{Consent, Origin};
 pub use history::withdrawals;
 
@@ -33,6 +33,8 @@ pub enum Effect {
     WaitsForGates,
     /// A cluster of the stage itself does not answer. An open pull request stays.
     WaitsForCluster,
+    /// A rollback of the stage, or of an earlier one, has yet to reach git. An open pull request stays.
+    WaitsForRollback,
     /// It waits until the cause ends, or until a person approves it. An open pull request stays.
     Held,
     /// It waits for an approval, and its pull request is closed.
@@ -76,6 +78,7 @@ pub fn objections(candidate: &Candidate, histories: &Histories) -> Vec<Objection
     all.extend(history::of_components(candidate));
     if !changes.is_empty() {
         all.extend(candidate.lost_cluster.clone().map(|loss| Objection::new(Effect::WaitsForCluster, loss)));
+        all.extend(candidate.awaited_rollback.clone().map(|text| Objection::new(Effect::WaitsForRollback, text)));
         all.extend(of_settings(candidate));
         all.extend(history::of_changes(candidate, histories, &changes));
         all.extend(of_source(candidate, &changes));

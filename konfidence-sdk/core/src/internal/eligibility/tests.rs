@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::Effect::{Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, Withdrawn};
+use super::Effect::{Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, WaitsForRollback, Withdrawn};
 use super::*;
 use crate::internal::marks::version_history::VersionHistory;
 use crate::internal::versions::Versions;
@@ -37,13 +37,22 @@ impl Case {
             versions: web('2'),
             present: web('1'),
             present_vector: "web=1".into(),
-            settings: Settings { source: Some("staging".into()), ..Settings::default() },
-            app: Some(AppFacts::default()),
+            settings: Settings {
+                source: Some("staging".into()),
+                requires_approval: false,
+                requires_running_pod: false,
+                approves_configuration: false,
+            },
+            is_gated: false,
+            lacks_votes: false,
+            lost_cluster: None,
+            awaited_rollback: None,
+            source: SourceHealth::NO_SOURCE,
+            app: Some(AppFacts { has_skipped_gates: false, at_set_up: Vec::new(), is_retried: false }),
             consent: Consent { source: Some("staging".into()), lacks_approval: true, ..Consent::default() },
-            ..Candidate::default()
         };
         let earlier = vec![("staging".into(), history("12")), ("dev".into(), history("12"))];
-        let mut case = Self { candidate, histories: Histories { own: history("1"), earlier, ..Histories::default() } };
+        let mut case = Self { candidate, histories: Histories { earlier, ..Histories::of_own(history("1")) } };
         change(&mut case);
         case
     }
@@ -70,9 +79,10 @@ impl Case {
 }
 
 /// What has happened, its effect and its text, and whether a plain approval that is shown this lets the version pass.
-const CAUSES: [(Change, Effect, &str, bool); 17] = [
+const CAUSES: [(Change, Effect, &str, bool); 18] = [
     (|it| it.candidate.is_gated = true, WaitsForGates, "a gate of prod is closed", false),
     (|it| it.candidate.lost_cluster = Some("eu is down".into()), WaitsForCluster, "eu is down", false),
+    (|it| it.candidate.awaited_rollback = Some("it goes first".into()), WaitsForRollback, "it goes first", false),
     (|it| it.fail_since(5), Held, "is failing in staging: CrashLoopBackOff", false),
     (|it| it.candidate.source.unreachable = Some(("timeout".into(), at(5))), Held, "in staging is unknown", true),
     (|it| it.histories.fault = Some("timeout".into()), Held, "version history cannot be read from git", true),
@@ -94,7 +104,7 @@ const CAUSES: [(Change, Effect, &str, bool); 17] = [
     (|it| it.log("staging", "02"), NeedsApproval, "staging did not have web 1 before 2", true),
     (|it| it.histories.own = history("121"), NeedsApproval, "web 2 was in this stage before", true),
     (
-        |it| it.candidate.app.get_or_insert_default().at_set_up = vec![web('2')],
+        |it| it.candidate.app.as_mut().unwrap().at_set_up = vec![web('2')],
         NeedsApproval,
         "when `konfidence setup` ran",
         true,

@@ -6,6 +6,7 @@ use konfidence_types::extension::Extension;
 use konfidence_types::{Condition, Stage, condition};
 use kube::Resource;
 
+use super::rollbacks::ROLLBACK_STARTED;
 use super::{Abort, CLEARED, MARK, Marked, ROLLED_BACK, is_active};
 use crate::naming::fnv;
 
@@ -22,7 +23,9 @@ pub fn is_rollback(stage: &impl Resource, vector: &str, history: &[String]) -> b
     // Only a Stage with policies records what kind of promotion has written its vector.
     match stage.value(&CLEARED).filter(|cleared| cleared.vector == vector && stage.has(&MARK)) {
         Some(cleared) => cleared.rollback,
-        None => stage.has(&ROLLED_BACK) && history.iter().any(|earlier| earlier == vector),
+        None => {
+            (stage.has(&ROLLED_BACK) || stage.has(&ROLLBACK_STARTED)) && history.iter().any(|earlier| earlier == vector)
+        }
     }
 }
 

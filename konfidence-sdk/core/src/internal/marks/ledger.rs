@@ -32,6 +32,12 @@ pub struct Ledger {
     /// What git has, unless the name of the first entry says that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub in_git: Option<Versions>,
+    /// With `components`: the vector that another writer has changed in git, until a person adopts or overwrites that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edited: Option<String>,
+    /// The pull request that has stayed open although the Stage asks for a newer vector (V35).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overtaken: Option<Overtaken>,
     /// The versions of the assembled vectors among the entries, and of the one that the Stage asks for.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub assembled: BTreeMap<String, Versions>,
@@ -68,12 +74,26 @@ pub struct Entry {
     /// If its own pods or its sync were failing when it was last observed. That holds it in the next stage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
+    /// When it last stopped failing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovered: Option<Timestamp>,
     /// The components whose workloads have had no pod of this version, because they are scaled to zero.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub without_pods: BTreeSet<String>,
     /// What [`Ledger::hotfixes`] was with it, for a rollback to it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub hotfixes: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Overtaken {
+    /// The id of its vector.
+    pub id: String,
+    pub vector: String,
+    /// If it is a rollback: the vector that it leaves.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -143,8 +163,12 @@ impl Ledger {
     pub fn trim(&mut self, wanted: &str) {
         self.entries.truncate(MAX_ENTRIES);
         loop {
-            self.assembled
-                .retain(|vector, _| vector == wanted || self.entries.iter().any(|entry| entry.vector == *vector));
+            let overtaken = self.overtaken.as_ref().map(|overtaken| &overtaken.vector);
+            self.assembled.retain(|vector, _| {
+                vector == wanted
+                    || Some(vector) == overtaken
+                    || self.entries.iter().any(|entry| entry.vector == *vector)
+            });
             let versions = self.assembled.values().flat_map(Versions::iter);
             let used: BTreeSet<_> = versions.map(|(name, version)| source_key(name, version)).collect();
             self.sources.retain(|key, _| used.contains(key));

@@ -14,9 +14,11 @@
 //! | `requested-by`, `reason`, `rollback` | promotion | users, promotion | policy, history, notification |
 //! | `clearance` | promotion | policy | promotion, history |
 //! | `cleared` | Stage | promotion | policy, delivery |
-//! | `rolled-back` | Stage | promotion | promotion, policy |
+//! | `rolled-back` | Stage | promotion, git | promotion, policy, git |
+//! | those of [`rollbacks`] | Stage, promotion | promotion | git, promotion, policy |
 //! | `returned` | Stage | promotion | delivery, policy, history |
 //! | `allowance` | Stage | policy | delivery, application, notification |
+//! | `overtaken-allowance` | Stage | policy | git |
 //! | `aborted` | Stage | users, policy, application | all |
 //! | `accepted` | Stage | approvers; promotion removes it | application, policy, promotion |
 //! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
@@ -41,6 +43,7 @@ pub mod incidents;
 pub mod journal;
 pub mod ledger;
 pub mod remote;
+pub mod rollbacks;
 pub mod version_history;
 
 use std::collections::BTreeMap;
@@ -65,6 +68,8 @@ pub const GUARDED: Extension<BTreeMap<String, PolicyTarget>> = Extension::new("k
 pub const MARK: Extension<Mark> = Extension::new("konfidence.cloud/mark");
 pub const CLEARED: Extension<Cleared> = Extension::new("konfidence.cloud/cleared");
 pub const ALLOWANCE: Extension<Allowance> = Extension::new("konfidence.cloud/allowance");
+/// Stage: the same for a pull request that has stayed open although the Stage asks for a newer vector (V77).
+pub const OVERTAKEN_ALLOWANCE: Extension<Allowance> = Extension::new("konfidence.cloud/overtaken-allowance");
 pub const ABORTED: Extension<Abort> = Extension::new("konfidence.cloud/aborted");
 pub const ACCEPTED: Extension<Acceptance> = Extension::new("konfidence.cloud/accepted");
 /// Stage: the vectors that were rolled back, newest first.
@@ -208,10 +213,13 @@ impl Allowance {
     ///
     /// Users arrive with that update, so windows and freezes count again (D41, V6).
     pub fn lets_begin(stage: &impl Resource, id: &str, now: Timestamp) -> bool {
-        let is_allowed = stage.value(&MARK).zip(stage.value(&ALLOWANCE)).is_some_and(|(mark, allowance)| {
-            allowance.activation == id
-                && allowance.digest == mark.digest
-                && allowance.until.is_none_or(|until| now < until)
+        let mut allowances = [ALLOWANCE, OVERTAKEN_ALLOWANCE].into_iter().filter_map(|name| stage.value(&name));
+        let is_allowed = stage.value(&MARK).is_some_and(|mark| {
+            allowances.any(|allowance| {
+                allowance.activation == id
+                    && allowance.digest == mark.digest
+                    && allowance.until.is_none_or(|until| now < until)
+            })
         });
         is_allowed || !stage.has(&MARK)
     }
@@ -386,7 +394,9 @@ pub fn is_rolled_back(stage: &Stage, vector: &str) -> bool {
 /// Returns whether a Stage has rolled `vector` back, aborted it, or replaced it by one that it had before.
 pub fn has_gone_back(stage: &Stage, vector: &str) -> bool {
     let activated = vector_history(stage);
-    let mut history: Vec<_> = [&stage.spec.vector].into_iter().chain(&activated).collect();
+    // A vector that a Stage only asks git for has replaced nothing yet.
+    let present = rollbacks::in_git(stage).unwrap_or_else(|| stage.spec.vector.clone());
+    let mut history: Vec<_> = [&present].into_iter().chain(&activated).collect();
     history.dedup();
     let (later, earlier) = history.split_at(history.iter().position(|it| *it == vector).unwrap_or(0));
     is_rolled_back(stage, vector)

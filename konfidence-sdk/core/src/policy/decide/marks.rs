@@ -6,7 +6,9 @@ use super::{Checked, Rules};
 use crate::clock::after;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
 use crate::internal::marks::remote::ATTENDED;
-use crate::internal::marks::{ALLOWANCE, Acceptance, GUARDED, MARK, Mark, Marked, RECALLED, UNPROVEN, is_rolled_back};
+use crate::internal::marks::{
+    ALLOWANCE, Acceptance, GUARDED, MARK, Mark, Marked, OVERTAKEN_ALLOWANCE, RECALLED, UNPROVEN, is_rolled_back,
+};
 use crate::internal::stages::Serving;
 use crate::kernel::{Facts, Step, Write};
 use crate::policy::progress::PROGRESS;
@@ -52,6 +54,7 @@ impl Rules<'_> {
                 stage.put(&JOURNAL, journal.entries());
                 if wanted.is_none() {
                     stage.put(&ALLOWANCE, None);
+                    stage.put(&OVERTAKEN_ALLOWANCE, None);
                     stage.put(&PROGRESS, None);
                     stage.put(&VERIFIED, None);
                     stage.put(&UNPROVEN, None);

@@ -19,9 +19,11 @@ use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
 use crate::internal::marks::ledger::note_passed;
 use crate::internal::marks::remote::{ATTENDANCE, ATTENDED, end_of_share};
 use crate::internal::marks::{
-    ABORTED, ALLOWANCE, Abort, Allowance, Marked, RECALLED, Recall, has_application, is_in_place, vector_history,
+    ABORTED, ALLOWANCE, Abort, Allowance, Marked, OVERTAKEN_ALLOWANCE, RECALLED, Recall, has_application, is_in_place,
+    vector_history,
 };
 use crate::kernel::{Step, Write};
+use crate::policy::gates::Uncommitted;
 use crate::policy::progress::{PROGRESS, Progress};
 use crate::policy::snapshot::VERIFIED;
 use crate::policy::steps::STYLE;
@@ -54,6 +56,7 @@ impl Rules<'_> {
         if view.is_changing() {
             draft.journal.note_abort(&view.stage, self.now);
         }
+        self.allow_overtaken(&mut draft, &mark.digest)?;
         if view.has_failed() {
             draft.progress = view.progress().map(|progress| Progress { has_ended: true, ..progress });
         } else if view.is_changing() {
@@ -63,6 +66,30 @@ impl Rules<'_> {
         }
         self.attend(&mut draft);
         self.store(draft)
+    }
+
+    /// Allows the merge of a pull request that has stayed open beside a newer vector, while its own gates are open (V77).
+    fn allow_overtaken(&mut self, draft: &mut Draft, digest: &str) -> Checked {
+        let Some(Uncommitted { id, gates, .. }) = self.gates.overtaken() else {
+            draft.stage.put(&OVERTAKEN_ALLOWANCE, None);
+            return Ok(());
+        };
+        let until = self.gates.next_change(&gates);
+        until.into_iter().for_each(|time| self.plan.wake_at(time));
+        let allowance =
+            Allowance { activation: id, traffic: 100, digest: digest.into(), until, ..Allowance::default() };
+        let stored = self.view.stage.value(&OVERTAKEN_ALLOWANCE);
+        let is_enough = |it: &Allowance| {
+            it.until.is_none_or(|end| self.now < end) && *it == Allowance { until: it.until, ..allowance.clone() }
+        };
+        if !gates.iter().all(GateState::passes) {
+            draft.stage.put(&OVERTAKEN_ALLOWANCE, None);
+        } else if !stored.as_ref().is_some_and(is_enough) {
+            self.facts.settled(Live)?;
+            draft.stage.put(&OVERTAKEN_ALLOWANCE, Some(&allowance));
+            draft.events.extend(gates.iter().filter_map(|gate| warning(&ObjectRef::of(&*self.view.stage), gate)));
+        }
+        Ok(())
     }
 
     /// Shows an agent that somebody would abort the vector to which it gives a share of the users (L29).

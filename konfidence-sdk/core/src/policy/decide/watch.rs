@@ -9,13 +9,10 @@ use super::Rules;
 use super::rollout::Draft;
 use crate::condition::foreign;
 use crate::event::Severity;
-use crate::internal::marks::apps::InGit;
 use crate::internal::marks::journal::Decision;
 use crate::internal::marks::ledger::note_passed;
-use crate::internal::marks::version_history::is_withdrawn;
-use crate::internal::marks::{
-    Marked, RECALLED, Recall, UNPROVEN, generation, is_rolled_back, is_unproven, vector_history,
-};
+use crate::internal::marks::{Marked, RECALLED, Recall, UNPROVEN, generation, is_unproven, vector_history};
+use crate::internal::way_back::way_back;
 use crate::policy::Action;
 use crate::policy::progress::Progress;
 use crate::policy::steps::STYLE;
@@ -118,9 +115,8 @@ impl Rules<'_> {
 
     fn recall(&self, draft: &mut Draft, reason: &str) {
         let (stage, vector, reason) = (&*self.view.stage, self.view.vector(), foreign(reason));
-        let in_git = InGit::of(stage);
-        let is_good = |it: &String| it != vector && !is_rolled_back(stage, it) && !is_withdrawn(stage, it);
-        let to = vector_history(stage).into_iter().find(is_good).filter(|to| !in_git.is_behind_adoption(to));
+        let good = way_back(stage, &vector_history(stage), vector).into_iter().find(|earlier| earlier.flaw.is_none());
+        let to = good.filter(|earlier| !earlier.undoes_commit).map(|earlier| earlier.vector);
         let note = format!("{vector}: {reason}");
         draft.events.push(STYLE.event(ObjectRef::of(stage), Severity::Warning, "WatchFailed", note));
         draft.journal.note(Decision::Recalled(reason.clone()), self.now);

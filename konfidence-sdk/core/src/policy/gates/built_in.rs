@@ -10,6 +10,7 @@ use crate::internal::marks::apps::{ADOPTED, IN_GIT};
 use crate::internal::marks::has_gone_back;
 use crate::internal::marks::holds::Hold;
 use crate::internal::marks::incidents::is_rollback_stuck;
+use crate::internal::marks::rollbacks::{in_git, is_rollback, yields_to_rollback};
 use crate::internal::marks::{
     CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,
     vector_history,
@@ -26,10 +27,11 @@ impl Gates<'_> {
             self.view.promotions.iter().filter(|it| outcome(it) == Some(SucceededReason::PromotionSucceeded.as_str()));
         let is_undelivered =
             vector_history(stage).is_empty() && self.view.rollout().is_none() && !self.view.is_remote();
-        promotion.has(&ROLLBACK)
-            && *vector != stage.spec.vector
-            && (vector_history(stage).contains(vector)
-                || (is_undelivered && succeeded.any(|it| it.spec.vector == *vector)))
+        // The Stage may still ask git for the vector of a rollback that was aborted (V75).
+        let is_other = *vector != stage.spec.vector || in_git(&**stage).is_some_and(|present| present != *vector);
+        is_other
+            && (is_rollback(promotion, &**stage, &vector_history(stage))
+                || (promotion.has(&ROLLBACK) && is_undelivered && succeeded.any(|it| it.spec.vector == *vector)))
     }
 
     /// Returns whether the Stage has been taken back after a failed watch, and that vector is not active yet (G54).
@@ -50,6 +52,7 @@ impl Gates<'_> {
             && promotion_condition(promotion, condition_type::APPROVED)
                 .map_or(!needs_approval, |it| it.status == "True")
             && !awaits_source(promotion)
+            && !(self.has_waiting_rollback && yields_to_rollback(promotion))
             && config.is_none_or(|it| it.spec.suspend != Some(true) && it.metadata.deletion_timestamp.is_none())
             && (controller_of(promotion).is_none()
                 || config.is_some_and(|config| is_controlled_by(promotion, &**config)))
@@ -145,7 +148,10 @@ impl Gates<'_> {
             .filter(|it| it.vector_promotion_config_name == spec.vector_promotion_config_name);
         let present = [view.vector()].into_iter().chain(view.active_vector().map(|active| &*active.vector));
         let mut earlier = own.filter(|it| it.sequence < spec.sequence).map(|it| &*it.vector).chain(present);
+        // A source may only be asking git for an earlier vector. The domain `git` holds its version meanwhile (V76).
+        let is_request = stage.is_some_and(|stage| in_git(&**stage).is_some_and(|it| it != stage.spec.vector));
         stage.is_some_and(|stage| has_gone_back(stage, &spec.vector))
-            || view.sources.get(&spec.source).is_some_and(|now| *now != spec.vector && earlier.any(|it| it == now))
+            || !is_request
+                && view.sources.get(&spec.source).is_some_and(|now| *now != spec.vector && earlier.any(|it| it == now))
     }
 }

@@ -7,11 +7,13 @@
 //! | `served` | earlier Stages |
 //! | `built_in` | those that no policy has to name |
 //! | `proposed` | which of them apply to a person's pull request |
+//! | `uncommitted` | which of them apply to a vector that git has yet to get |
 
 mod approvals;
 mod built_in;
 mod proposed;
 mod served;
+mod uncommitted;
 
 use jiff::Timestamp;
 use konfidence_types::VectorPromotion;
@@ -20,9 +22,11 @@ use kube::ResourceExt;
 use serde::Serialize;
 
 pub(super) use self::approvals::counts;
+pub(super) use self::uncommitted::Uncommitted;
 use super::snapshot::{OUTDATED, Policy, StageView};
 use crate::internal::marks::apps::{ADOPTED, Adoption, InGit};
-use crate::internal::marks::{Marked, ROLLBACK, Recall, incidents, vector_history};
+use crate::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback};
+use crate::internal::marks::{Marked, Recall};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
 
@@ -135,6 +139,8 @@ pub(super) struct Gates<'a> {
     now: Timestamp,
     /// Those that are the same for every vector.
     common: Vec<GateState>,
+    /// Whether a rollback has yet to reach git (V76).
+    has_waiting_rollback: bool,
 }
 
 impl<'a> Gates<'a> {
@@ -176,7 +182,10 @@ impl<'a> Gates<'a> {
                 common.push(state.of(policy, gate));
             }
         }
-        Self { view, now, common }
+        let pending = view.pending();
+        let has_waiting_rollback = pending.iter().any(|it| it.has(&ROLLBACK_FROM))
+            || (!pending.is_empty() && Rollback::waiting(&*view.stage).is_some());
+        Self { view, now, common, has_waiting_rollback }
     }
 
     /// Returns the gates as the next promotion will find them.
@@ -214,20 +223,6 @@ impl<'a> Gates<'a> {
         // An adoption has its users already. A policy that is missing or invalid still holds it, because its checks cannot run.
         let gates = gates.iter().filter(|gate| gate.kind == GateKind::BuiltIn || !self.view.stage.has(&ADOPTED));
         self.with_overrides(&self.view.written_attempt(), gates.cloned().chain(self.of_uncommitted()))
-    }
-
-    /// Returns the gates that ask about a vector which git has yet to get. It may wait for days, and they may change (V48).
-    fn of_uncommitted(&self) -> Vec<GateState> {
-        let (view, writer) = (self.view, self.view.writer());
-        // Whoever creates a promotion can annotate it as a rollback, so the Stage has to confirm that.
-        let is_rollback = writer.is_some_and(|it| it.has(&ROLLBACK))
-            && incidents::is_rollback(&*view.stage, view.vector(), &vector_history(&view.stage));
-        let goes_back = is_rollback || view.active_vector().is_some_and(|active| active.vector == view.vector());
-        if view.awaits_commit() && !goes_back {
-            self.of_versions(Some(view.vector()), writer, false)
-        } else {
-            Vec::new()
-        }
     }
 
     /// Returns the steps and the watch as a gate, if an override skips them.

@@ -4,6 +4,7 @@ use konfidence_types::policy::ServedIn;
 
 use super::{GateKind, GateState, Gates};
 use crate::clock::after;
+use crate::internal::marks::rollbacks::is_being_left;
 use crate::internal::marks::{Marked, has_gone_back, is_unproven, vector_history};
 use crate::internal::stages::Serving;
 use crate::policy::snapshot::SERVED;
@@ -32,6 +33,9 @@ impl Gates<'_> {
         };
         if has_gone_back(stage, vector) {
             return closed("RolledBack", "has gone back from it");
+        }
+        if is_being_left(&**stage, vector, &vector_history(stage)) {
+            return closed("RolledBack", "is waiting for a rollback from it");
         }
         if is_unproven(stage, vector) {
             return closed("NotServed", "has not seen it pass its watch");

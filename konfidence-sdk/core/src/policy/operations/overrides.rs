@@ -12,7 +12,7 @@ use crate::condition::foreign;
 use crate::event::Severity;
 use crate::internal::vector_version::is_called;
 use crate::kernel::Reconciler;
-use crate::policy::gates::{Gates, STEPS};
+use crate::policy::gates::{Gates, STEPS, Uncommitted};
 use crate::policy::snapshot::StageView;
 use crate::policy::steps::STYLE;
 use crate::policy::{Policies, StageName};
@@ -29,9 +29,19 @@ enum Subject<'a> {
     Stage(Option<&'a str>),
 }
 
+impl Subject<'_> {
+    fn means(self, release: &Uncommitted<'_>) -> bool {
+        ablate!(NoOverrideBeforeCommit => return false);
+        match self {
+            Self::Promotion(it) => release.promotion.is_some_and(|own| own.metadata.uid == it.metadata.uid),
+            Self::Stage(meant) => meant.is_none_or(|meant| is_called(&release.vector, meant)),
+        }
+    }
+}
+
 impl Reconciler<Policies> {
     /// Lets `promotion` pass `gates` for `duration`, and emits a warning. Without a promotion it is for the vector that the
-    /// Stage asks for. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
+    /// Stage asks for, or for its open pull request. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
     ///
     /// # Errors
     ///
@@ -96,13 +106,21 @@ impl Reconciler<Policies> {
         }
         let view = self.view(stage).await?;
         let all = Gates::new(&view, self.clock().now());
+        let mut releases = all.overtaken().into_iter().chain(all.wanted());
+        let uncommitted = releases.find(|release| subject.means(release));
         let (all, vector, attempt, object) = match subject {
+            _ if let Some(Uncommitted { gates, vector, attempt, .. }) = &uncommitted => {
+                (gates.clone(), &**vector, attempt.clone(), ObjectRef::of(&*view.stage))
+            }
             Subject::Promotion(it) if view.cleared().map(|it| it.promotion) != it.uid() => {
                 ensure_pending(&view, it)?;
                 (all.of_promotion(it), &*it.spec.vector, it.uid().unwrap_or_default(), ObjectRef::of(it))
             }
             _ if is_on_its_way(&view) => {
                 (all.of_traffic(), view.vector(), view.written_attempt(), ObjectRef::of(&*view.stage))
+            }
+            Subject::Stage(Some(meant)) if let Some(other) = all.overtaken().or(all.wanted()) => {
+                return Err(refused("OtherVector", not_meant(&view, &other.vector, meant)));
             }
             _ => {
                 return Err(refused(
@@ -111,7 +129,7 @@ impl Reconciler<Policies> {
                 ));
             }
         };
-        if let Subject::Stage(Some(meant)) = subject {
+        if let (Subject::Stage(Some(meant)), None) = (subject, &uncommitted) {
             ensure_meant(&view, meant)?;
         }
         let has_steps = view.rollout().is_some() || view.progress().is_some();
@@ -156,15 +174,18 @@ fn ensure_meant(view: &StageView, meant: &str) -> Result<(), Refusal> {
     }
     let message = match waiting_behind(view).into_iter().find(|promotion| is_called(&promotion.spec.vector, meant)) {
         Some(newer) => not_the_newer(view, newer),
-        None => format!(
-            "an override of Stage {} lets {} through, and not {}: `konfidence status -n {}` shows where that is",
-            view.name,
-            view.vector(),
-            foreign(meant),
-            view.name.project
-        ),
+        None => not_meant(view, view.vector(), meant),
     };
     Err(refused("OtherVector", message))
+}
+
+fn not_meant(view: &StageView, vector: &str, meant: &str) -> String {
+    format!(
+        "an override of Stage {} lets {vector} through, and not {}: `konfidence status -n {}` shows where that is",
+        view.name,
+        foreign(meant),
+        view.name.project
+    )
 }
 
 /// Says that an override of the Stage is not for the promotion `newer`, and how that gets its turn.

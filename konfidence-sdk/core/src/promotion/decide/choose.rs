@@ -19,6 +19,7 @@ use super::queue::Successor;
 use super::stage_failure::WritePhase;
 use super::write::Transition;
 use crate::event::Severity;
+use crate::internal::marks::rollbacks::yields_to_rollback;
 #[cfg(feature = "ablation")]
 use crate::promotion::ablation;
 use crate::promotion::objects::state::Phase;
@@ -41,9 +42,12 @@ impl Deciding<'_> {
     }
 
     /// Returns the highest promotion whose gates have passed, whether or not its target resolves (R3).
+    ///
+    /// Its start would supersede a rollback through git that waits, so that comes first (V76).
     fn highest_startable(&self) -> Option<usize> {
         ablate!(LowerOvertakesBlocked => return ablation::highest_that_resolves(self));
-        self.members.iter().rposition(super::member::Member::may_start)
+        let has_rollback = self.members.iter().any(super::member::Member::is_waiting_rollback);
+        self.members.iter().rposition(|it| it.may_start() && !(has_rollback && yields_to_rollback(&it.stored)))
     }
 
     /// Returns whether creation has to wait for a start.
@@ -68,6 +72,7 @@ impl Deciding<'_> {
         let snapshot = self.snapshot;
         match snapshot.target_stage(&next.stored.spec.target) {
             Err(missing) => self.block(index, &missing),
+            Ok(stage) if self.waits_for_rollback(next, stage) => {}
             Ok(stage) if self.is_cleared_to_start(next, stage) && amended_request(next, stage).is_none() => {
                 self.start(index, stage);
             }

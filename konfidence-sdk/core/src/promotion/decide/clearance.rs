@@ -13,9 +13,10 @@ use crate::clock::after;
 use crate::internal::marks::apps::ADOPTED;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
 use crate::internal::marks::remote::ACTIVATED;
+use crate::internal::marks::rollbacks::{Rollback, has_reverted, in_git};
 use crate::internal::marks::{
-    self, ABORTED, ACCEPTED, Abort, Acceptance, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, MAX_ROLLED_BACK,
-    Marked, RETURNED, ROLLBACK, ROLLED_BACK,
+    self, ABORTED, ACCEPTED, Abort, Acceptance, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, RETURNED,
+    ROLLBACK, ROLLED_BACK,
 };
 use crate::kernel::Seen;
 use crate::promotion::snapshot::Snapshot;
@@ -126,6 +127,7 @@ pub(super) fn changed_marks(
     if promotion.has(&ADOPTED) || stage.has(&ADOPTED) {
         changed.push((ADOPTED.name(), promotion.annotations().get(ADOPTED.name()).cloned()));
     }
+    changed.extend(super::rollbacks::changed_marks(promotion, stage));
     if *vector == stage.spec.vector {
         // A person may commit the very vector that the Stage has aborted (V30).
         changed.extend(promotion.has(&ADOPTED).then_some((ABORTED.name(), None)));
@@ -144,28 +146,23 @@ pub(super) fn changed_marks(
     } else if stage.has(&RETURNED) {
         changed.push((RETURNED.name(), None));
     }
-    if promotion.has(&ROLLBACK) || marks::is_rolled_back(stage, vector) {
-        let mut all = if promotion.has(&ROLLBACK) { left_behind(stage, vector) } else { Vec::new() };
-        all.extend(stage.value(&ROLLED_BACK).unwrap_or_default());
-        all.retain(|it| it != vector);
-        all.truncate(MAX_ROLLED_BACK);
-        changed.push((ROLLED_BACK.name(), serde_json::to_string(&all).ok()));
-    }
+    let all = rolled_back(promotion, stage, &activated);
+    changed.extend(all.map(|all| (ROLLED_BACK.name(), serde_json::to_string(&all).ok())));
     changed
 }
 
-/// Returns the vectors that a rollback to `vector` takes back: the present one, and those that it skips. Otherwise the next
-/// rollback would go forward to one of those (D102).
-fn left_behind(stage: &Stage, vector: &str) -> Vec<String> {
-    let served = marks::vector_history(stage);
-    let later = &served[..served.iter().position(|it| it == vector).unwrap_or(0)];
-    let mut left = vec![stage.spec.vector.clone()];
-    for skipped in later.iter().take(MAX_ROLLED_BACK) {
-        if !left.contains(skipped) && !marks::is_rolled_back(stage, skipped) {
-            left.push(skipped.clone());
-        }
+/// Returns the vectors that `stage` has rolled back once it has the vector of `promotion`, if that write changes them.
+fn rolled_back(promotion: &VectorPromotion, stage: &Stage, activated: &[String]) -> Option<Vec<String>> {
+    let (vector, mut stored) = (&promotion.spec.vector, stage.value(&ROLLED_BACK).unwrap_or_default());
+    if !promotion.has(&ROLLBACK) {
+        let was_rolled_back = stored.contains(vector);
+        stored.retain(|it| it != vector);
+        return was_rolled_back.then_some(stored);
     }
-    left
+    // Through git a rollback counts once git has it (V75). One that only confirms an automatic revert has arrived already.
+    let has_arrived = in_git(stage).is_none_or(|present| present == *vector && has_reverted(stage, activated));
+    let rollback = Rollback { config: String::new(), from: stage.spec.vector.clone(), to: vector.clone() };
+    has_arrived.then(|| rollback.marks(activated, stored))
 }
 
 /// Returns whether `vector` has kept serving beside the aborted vector of `stage` (G52).

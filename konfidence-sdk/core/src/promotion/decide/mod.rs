@@ -41,6 +41,7 @@ mod recall;
 mod rerun;
 mod restored;
 mod retire;
+mod rollbacks;
 mod source_gate;
 pub(super) mod stage_failure;
 mod staleness;
@@ -152,6 +153,7 @@ impl<'a> Deciding<'a> {
             let all_started = deciding.start_next();
             deciding.show_source_waits();
             deciding.pass_on_rerun();
+            deciding.show_waiting_rollback();
             let all_created = !matches!(deciding.creation, Creation::Create { .. } | Creation::NameTaken { .. });
             if all_started && all_created {
                 deciding.store_number_and_clean_up();

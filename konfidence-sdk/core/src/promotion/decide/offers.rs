@@ -7,12 +7,13 @@ use kube::ResourceExt;
 
 use super::creation::Creation;
 use super::member::Member;
+use super::rollbacks::why_overtaken;
 use super::{Deciding, NeededChecks};
 use crate::internal::eligibility::{Candidate, Consent, Origin, objections};
 use crate::internal::marks::apps::{ADOPTED, InGit};
 use crate::internal::marks::holds::{Hold, KNOWN_WITHDRAWALS, OFFER, Offer};
 use crate::internal::marks::version_history::is_withdrawn;
-use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT};
+use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, ROLLBACK};
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
 use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::snapshot::Snapshot;
@@ -25,20 +26,17 @@ pub(super) fn require_approval(promotion: &mut VectorPromotion, is_required: boo
 
 impl Snapshot {
     /// Returns what `promotion` would replace now, and what speaks against that. `None`: it does not go through git.
-    fn offer(&self, promotion: &VectorPromotion, is_by_hand: bool) -> Option<Offer> {
+    fn offer(&self, promotion: &VectorPromotion, origin: Origin) -> Option<Offer> {
         let spec = &promotion.spec;
         let target = (&*spec.target.landscape, &**self.target_stage(&spec.target).ok()?);
         let source = (spec.source.landscape.as_deref()?, self.source_stage(&spec.source).ok()??);
-        let (mut candidate, histories) = Candidate::between(target, source, &spec.vector)?;
-        if is_by_hand {
-            candidate.consent.origin = Origin::Person;
-        }
+        let (candidate, histories) = Candidate::offered(target, source, &spec.vector, origin)?;
         Some(Offer::new(&candidate.present_vector, &objections(&candidate, &histories)))
     }
 
     /// Notes on a promotion from drift what it replaces, and makes it wait for an approval if anything speaks against that.
     pub(super) fn make_offer(&self, promotion: &mut VectorPromotion, target: &Stage) {
-        let Some(offer) = self.offer(promotion, false) else { return };
+        let Some(offer) = self.offer(promotion, Origin::Flow) else { return };
         let is_stopped = Abort::of(target, &target.spec.vector).is_some() || Hold::of(target).is_some();
         if !offer.approval_reasons.is_empty() {
             require_approval(promotion, true);
@@ -51,7 +49,8 @@ impl Snapshot {
 
     /// Notes on a person's promotion which withdrawals they have overruled, so that a later one still holds it.
     pub(super) fn note_known_withdrawals(&self, promotion: &mut VectorPromotion) {
-        let known = self.offer(promotion, true).and_then(|offer| offer.shown).filter(|known| !known.is_empty());
+        let known =
+            self.offer(promotion, Origin::Person).and_then(|offer| offer.shown).filter(|known| !known.is_empty());
         promotion.put(&KNOWN_WITHDRAWALS, known.as_ref());
     }
 }
@@ -116,7 +115,7 @@ impl Deciding<'_> {
         let source = self.snapshot.source_stage(&member.stored.spec.source).ok()??;
         let is_offered_again =
             source.spec.vector == member.vector() && Consent::of(&member.stored).origin == Origin::Flow;
-        let offer = is_offered_again.then(|| self.snapshot.offer(&member.stored, false))??;
+        let offer = is_offered_again.then(|| self.snapshot.offer(&member.stored, Origin::Flow))??;
         (!offer.approval_reasons.is_empty()).then(|| offer.approval_reasons.join("; "))
     }
 
@@ -126,6 +125,9 @@ impl Deciding<'_> {
         if let Some(adoption) = member.stored.value(&ADOPTED).filter(|_| self.snapshot.is_of_app()) {
             return (InGit::of(&**target()?).request != Some(adoption))
                 .then(|| "the stage's versions in git have changed again".into());
+        }
+        if member.stored.has(&ROLLBACK) {
+            return why_overtaken(&member.stored, target()?);
         }
         let Some(shown) = member.stored.value(&OFFER) else { return self.reasons_found_later(member) };
         if shown.renews.is_some() {
@@ -148,7 +150,7 @@ impl Deciding<'_> {
         if !is_offered_again && !self.snapshot.is_of_app() {
             return None;
         }
-        let present = self.snapshot.offer(&member.stored, false)?;
+        let present = self.snapshot.offer(&member.stored, Origin::Flow)?;
         let waits_in_vain = is_offered_again
             && member.phase == Phase::Waiting
             && !member.approval_is_open()

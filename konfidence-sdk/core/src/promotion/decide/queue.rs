@@ -12,6 +12,7 @@ use super::write::Transition;
 use crate::condition::{Moves, merge};
 use crate::event::Severity;
 use crate::internal::marks::holds::is_renewal;
+use crate::internal::marks::rollbacks::yields_to_rollback;
 use crate::promotion::objects::record::Record;
 use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::snapshot::controller_uid;
@@ -45,6 +46,7 @@ fn repeated_by(member: &Member, newest: Option<&Member>) -> Option<Successor> {
     let newest = newest.filter(|_| member.phase == Phase::Waiting && !is_approved())?;
     let repeats = newest.order() > member.order()
         && !is_renewal(&newest.stored)
+        && !(member.is_waiting_rollback() && yields_to_rollback(&newest.stored))
         && newest.vector() == member.vector()
         && newest.stored.spec.target == member.stored.spec.target;
     repeats.then(|| Successor::of(newest))
@@ -155,7 +157,8 @@ impl Deciding<'_> {
     /// Supersedes the lowest waiting members beyond the limit (P56), in the name of the newest one that the config
     /// owns. This follows the creation that exceeded the limit: one that is refused must not cost a candidate.
     pub(super) fn limit_waiting(&mut self) {
-        let is_waiting = |member: &Member| member.is_pending() && member.phase == Phase::Waiting;
+        let is_waiting =
+            |member: &Member| member.is_pending() && member.phase == Phase::Waiting && !member.is_waiting_rollback();
         let is_successor = |member: &Member| is_waiting(member) && controller_uid(&member.stored).is_some();
         let Some(newest) = self.members.iter().rposition(is_successor) else { return };
         let lower = (0..newest).rev().filter(|index| self.members.get(*index).is_some_and(is_waiting));

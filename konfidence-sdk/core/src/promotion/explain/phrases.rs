@@ -17,6 +17,7 @@ pub(super) fn action(action: Action) -> &'static str {
         Action::Attempt => "records another attempt",
         Action::WriteStage(_) => "writes its Stage",
         Action::Finish => "succeeds",
+        Action::ShowRollback => "shows on its Stage whether a rollback waits",
         Action::Rerun => "has its Stage try a failed hook again",
         Action::Fence => "fences its Stage",
         Action::Fail => "fails",

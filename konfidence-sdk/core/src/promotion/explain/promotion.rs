@@ -6,6 +6,8 @@ use konfidence_types::VectorPromotion;
 
 use super::{Explainer, phrases};
 use crate::internal::list;
+use crate::internal::marks::Marked;
+use crate::internal::marks::rollbacks::{ROLLBACK_FROM, yields_to_rollback};
 use crate::kernel::{Fact, FactState, Op, Task};
 use crate::promotion::decide::member::Member;
 use crate::promotion::objects::attempt::Attempt;
@@ -107,7 +109,9 @@ impl Explainer<'_> {
         match planned {
             Some(by) => Some(by.unwrap_or("a newer promotion").to_owned()),
             None if member.as_viewed().is_pending() => {
-                members.iter().skip(index + 1).rev().find(|higher| higher.as_viewed().may_start()).map(Member::name)
+                let yields = |higher: &Member| member.stored.has(&ROLLBACK_FROM) && yields_to_rollback(&higher.stored);
+                let mut higher = members.iter().skip(index + 1).rev();
+                higher.find(|higher| higher.as_viewed().may_start() && !yields(higher)).map(Member::name)
             }
             None => None,
         }

@@ -60,7 +60,9 @@ impl Explainer<'_> {
                 format!("waits until pull request {link} is merged or closed, because someone added changes to it");
             waits.push(wait(Blocked, "PullRequest", text));
         }
-        if stage.is_ok_and(|stage| !self.decided.is_cleared_to_start(member, stage)) {
+        if stage.as_ref().is_ok_and(|stage| self.decided.waits_for_rollback(member, stage)) {
+            waits.push(self.rollback_wait(member));
+        } else if stage.is_ok_and(|stage| !self.decided.is_cleared_to_start(member, stage)) {
             waits.push(wait(Waiting, "Policy", "waits for the gates of its Stage"));
         }
         if self.decided.is_suspended() {
@@ -82,6 +84,19 @@ impl Explainer<'_> {
             waits.push(target(missing));
         }
         waits
+    }
+
+    fn rollback_wait(&self, member: &Member) -> Fact {
+        let text = format!("{} waits until the stage's rollback has reached git", member.vector());
+        match self.decided.members.iter().rfind(|other| other.is_waiting_rollback()) {
+            Some(rollback) => wait(Blocked, "Rollback", format!("{text}, or is rejected")).remedied([Remedy::Reject {
+                namespace: self.facts.key.namespace().into(),
+                promotion: rollback.name(),
+            }]),
+            None => {
+                wait(Blocked, "Rollback", format!("{text}, or is aborted, as it is when its pull request is closed"))
+            }
+        }
     }
 
     /// Nobody is asked to approve a release of an application that its source has rolled back.

@@ -12,6 +12,7 @@ mod publish;
 mod refusal;
 mod reject;
 mod release;
+mod repeated_rollback;
 mod roll_back;
 mod rollback_target;
 mod status;
@@ -30,6 +31,8 @@ pub use overview::{
 };
 pub use project::StageNamespaces;
 pub use refusal::Refusal;
+#[doc(hidden)]
+pub use roll_back::RequestedRollback;
 pub use rollback_target::RollbackRequest;
 pub use summary::{FlowState, FlowSummary};
 pub use version::{ResolvedVector, is_version, split_vector};

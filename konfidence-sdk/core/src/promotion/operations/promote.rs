@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::Unchanged;
 use super::refusal::{Refusal, user_name};
+use crate::internal::marks::rollbacks::{ROLLBACK_FROM, in_git};
 use crate::internal::marks::{Abort, Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::kernel::{Reconciler, not_stored, operate};
 use crate::naming::promotion_name;
@@ -253,7 +254,11 @@ fn next_promotion(
     if let Err(missing @ Missing::Record { .. }) = snapshot.target_stage(target) {
         return Err(Refusal::RecordUnreadable { config: key.clone(), missing });
     }
-    if let Some(stage) = snapshot.target_stage(target).ok().filter(|stage| stage.spec.vector == request.vector)
+    let stage = snapshot.target_stage(target).ok();
+    let left = stage.filter(|_| request.rollback.is_some()).and_then(|stage| in_git(&**stage));
+    // A rollback that was aborted before it reached git can be asked for again (V75).
+    let is_repeated = left.as_ref().is_some_and(|left| left != request.vector);
+    if let Some(stage) = stage.filter(|stage| stage.spec.vector == request.vector && !is_repeated)
         && let Some(abort) = Abort::of(&**stage, request.vector)
     {
         return Err(Refusal::Aborted {
@@ -291,6 +296,11 @@ fn next_promotion(
     };
     let mut promotion = promotion(config, new);
     promotion.put(&ROLLBACK, request.rollback.as_ref());
+    if let Some(left) = left {
+        promotion.put(&ROLLBACK_FROM, Some(&left));
+        // The source may have the same vector by now, and may be down.
+        promotion.annotations_mut().remove(annotation::REQUIRE_SOURCE_ACTIVE);
+    }
     promotion.put(&REQUESTED_BY, request.reason.map(|_| request.by.into()).as_ref());
     promotion.put(&REASON, request.reason.filter(|it| !it.is_empty()).map(crate::condition::foreign).as_ref());
     snapshot.stamp(&mut promotion, Some(request.by));

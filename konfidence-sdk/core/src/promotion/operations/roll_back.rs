@@ -10,6 +10,7 @@ use super::promote::Request;
 use super::refusal::{Refusal, user_name};
 use super::rollback_target::{Past, RollbackRequest};
 use crate::indexes::{CONFIGS_BY_TARGET, PROMOTIONS_BY_TARGET};
+use crate::internal::marks::rollbacks::{ROLLBACK_FROM, in_git};
 use crate::internal::marks::{Marked, ROLLBACK, vector_history};
 use crate::internal::vector_version::is_called;
 use crate::kernel::Reconciler;
@@ -22,11 +23,26 @@ use crate::store::{Key, Query};
 struct Rollback {
     /// The vector that the Stage asks for.
     from: String,
+    /// The vector that git has, if the Stage is released through git.
+    in_git: Option<String>,
     to: String,
+    /// The promotion that does the same already.
+    repeated: Option<Arc<VectorPromotion>>,
+    warnings: Vec<String>,
     /// The flow that it holds.
     config: Arc<VectorPromotionConfig>,
     /// The promotions to the Stage that may yet run, newest first.
     live: Vec<Arc<VectorPromotion>>,
+}
+
+/// A rollback that a user has asked for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RequestedRollback {
+    /// Its promotion, which has already started if an earlier request has created it.
+    pub promotion: Arc<VectorPromotion>,
+    /// What the user should know about its target.
+    pub warnings: Vec<String>,
 }
 
 impl Reconciler<Promotions> {
@@ -35,6 +51,10 @@ impl Reconciler<Promotions> {
     /// The last good vector is the newest earlier vector of the Stage that was not itself rolled back. As with
     /// [`promote`](Self::promote), the flow is put on hold, so that the source's vector is not promoted again. If a
     /// rollback to the same vector is already pending, that promotion is returned instead of a new one.
+    ///
+    /// A Stage that is released through git also skips a vector that was failing when it was replaced. There, a repeated
+    /// request returns the earlier promotion until its vector has run or failed, and a rollback ends without effect if
+    /// git gets another vector first.
     ///
     /// If `from` is given, the Stage's `spec.vector` must still be that vector. This keeps a repeated request from
     /// rolling back twice.
@@ -71,19 +91,34 @@ impl Reconciler<Promotions> {
         by: &str,
         reason: &str,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
+        Ok(self.request_rollback(project, target, request, by, reason).await?.promotion)
+    }
+
+    /// Does the same, and also returns the warnings for the user.
+    #[doc(hidden)]
+    pub async fn request_rollback(
+        &self,
+        project: &str,
+        target: &TargetRef,
+        request: &RollbackRequest,
+        by: &str,
+        reason: &str,
+    ) -> Result<RequestedRollback, Refusal> {
         let by = user_name(by, target)?;
         if reason.trim().is_empty() || reason.chars().count() > 1024 {
             return Err(cannot(target, "give a reason for the rollback, 1 to 1,024 characters long"));
         }
         let rollback = self.find_rollback(project, target, request).await?;
-        if let Some(waiting) = rollback.live.iter().find(|it| it.has(&ROLLBACK) && it.spec.vector == rollback.to) {
-            return Ok(waiting.clone());
+        if let Some(promotion) = rollback.repeated {
+            return Ok(RequestedRollback { promotion, warnings: rollback.warnings });
         }
         if rollback.config.spec.suspend == Some(true) {
             return Err(cannot(target, rollback.how_to_resume(project)));
         }
-        let is_unchanged =
-            |now: &Snapshot| now.target_stage(target).is_ok_and(|stage| stage.spec.vector == rollback.from);
+        let is_unchanged = |now: &Snapshot| {
+            let stage = now.target_stage(target);
+            stage.is_ok_and(|stage| stage.spec.vector == rollback.from && in_git(&**stage) == rollback.in_git)
+        };
         let request = Request {
             vector: &rollback.to,
             by,
@@ -92,7 +127,8 @@ impl Reconciler<Promotions> {
             reason: Some(""),
             is_unchanged: &is_unchanged,
         };
-        self.create_promotion(&Key::of(&*rollback.config), &request).await
+        let promotion = self.create_promotion(&Key::of(&*rollback.config), &request).await?;
+        Ok(RequestedRollback { promotion, warnings: rollback.warnings })
     }
 
     /// Returns the vector that [`roll_back_to`](Self::roll_back_to) would roll the Stage back to, without changing
@@ -138,13 +174,24 @@ impl Reconciler<Promotions> {
         promotions.sort_by_key(|it| Reverse((it.creation_timestamp(), it.spec.sequence)));
         let activated = vector_history(stage);
         let past = Past { project, target, stage, promotions: &promotions, activated: &activated };
-        let chosen = match &request.to {
-            Some(name) => past.named(name),
-            None => past.last_good(),
+        let is_meant = |vector: &str| request.to.as_ref().is_none_or(|name| is_called(vector, name));
+        let last = past.unfinished().filter(|last| is_meant(&last.promotion.spec.vector));
+        let chosen = match (&last, &request.to) {
+            (Some(last), _) => Ok((last.promotion.spec.vector.clone(), vec![past.describe_repeat(last)])),
+            (None, Some(name)) => past.named(name).map(|vector| (vector, Vec::new())),
+            (None, None) => past.last_good(),
         };
-        let to = chosen.map_err(|why| cannot(target, why))?.to_owned();
+        let (to, warnings) = chosen.map_err(|why| cannot(target, why))?;
+        let repeated = last.filter(|last| !last.is_cancelled).map(|last| last.promotion.clone());
+        let in_git = in_git(&**stage);
         promotions.retain(|promotion| Phase::of_promotion(promotion).may_yet_run());
-        Ok(Rollback { from: current.clone(), to, config: config.clone(), live: promotions })
+        let is_same = |it: &&Arc<VectorPromotion>| {
+            it.has(&ROLLBACK)
+                && it.spec.vector == to
+                && it.value(&ROLLBACK_FROM).is_none_or(|from| Some(from) == in_git)
+        };
+        let repeated = repeated.or_else(|| promotions.iter().find(is_same).cloned());
+        Ok(Rollback { from: current.clone(), in_git, to, repeated, warnings, config: config.clone(), live: promotions })
     }
 }
 

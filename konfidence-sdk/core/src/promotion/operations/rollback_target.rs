@@ -1,4 +1,4 @@
-//! The vector to which a rollback goes (G30, D102, D103).
+//! The vector to which a rollback goes (G30, D102, D103, V74).
 //!
 //! The candidates are the vectors that the Stage has activated, because only they are exempt from gates, steps and migrations.
 
@@ -11,17 +11,18 @@ use konfidence_types::{Stage, TargetRef, VectorPromotion, condition};
 use super::version::split_vector;
 use crate::condition::foreign;
 use crate::internal::list;
-use crate::internal::marks::apps::InGit;
-use crate::internal::marks::version_history::is_withdrawn;
-use crate::internal::marks::{Abort, Marked, has_application, is_rolled_back};
+use crate::internal::marks::apps::IN_GIT;
+use crate::internal::marks::rollbacks::{has_reverted, in_git};
+use crate::internal::marks::{Abort, Marked, has_application};
 use crate::internal::vector_version::is_called;
+use crate::internal::way_back::{Earlier, Flaw, way_back};
 use crate::promotion::Phase;
 
 /// Maximum number of vectors among which a user chooses.
 const MAX_CHOICES: usize = 10;
 
 /// The options of a rollback. By default, the Stage returns to its newest earlier vector that was not itself rolled
-/// back.
+/// back. A Stage that is released through git also skips a vector that was failing when it was replaced.
 ///
 /// ```
 /// use konfidence_sdk::promotion::RollbackRequest;
@@ -51,14 +52,20 @@ pub(super) struct Past<'a> {
     pub(super) activated: &'a [String],
 }
 
-impl<'a> Past<'a> {
+impl Past<'_> {
+    /// Returns the vector that a rollback leaves. While a pull request is open, that is the one that git has (V35).
+    pub(super) fn left(&self) -> String {
+        in_git(self.stage).unwrap_or_else(|| self.stage.spec.vector.clone())
+    }
+
     /// Returns the vector that `to` names among those that have served.
-    pub(super) fn named(&self, to: &str) -> Result<&'a str, String> {
+    pub(super) fn named(&self, to: &str) -> Result<String, String> {
         let choices = self.choices();
-        let matching: Vec<_> = choices.iter().copied().filter(|vector| is_called(vector, to)).collect();
+        let is_named = |choice: &&Earlier| is_called(&choice.vector, to) || is_called(&choice.original, to);
+        let matching: Vec<_> = choices.iter().filter(is_named).map(|choice| &*choice.vector).collect();
         let (to, current) = (foreign(to), &self.stage.spec.vector);
         match matching[..] {
-            [vector] => Ok(vector),
+            [vector] => Ok(vector.into()),
             [] if is_called(current, &to) => Err(self.asked_for_already()),
             [] if choices.is_empty() => Err(format!(
                 "the stage's history has no earlier vector; to deploy {to} anyway, use `konfidence promote`"
@@ -66,7 +73,7 @@ impl<'a> Past<'a> {
             [] => Err(format!(
                 "{to} is not among the vectors that were recently active in this stage; choose one of {}, or use \
                  `konfidence promote`",
-                list(&choices.iter().map(|vector| shortest_name(vector, &choices)).collect::<Vec<_>>(), ", ")
+                list(&choices.iter().map(|choice| shortest_name(&choice.vector, &choices)).collect::<Vec<_>>(), ", ")
             )),
             _ => Err(format!(
                 "several earlier vectors of this stage have version {to}; choose one of {}",
@@ -75,54 +82,93 @@ impl<'a> Past<'a> {
         }
     }
 
-    /// Returns the newest earlier vector that was not itself rolled back.
-    pub(super) fn last_good(&self) -> Result<&'a str, String> {
-        // While the pull request of an app's next vector is open, the vector to leave is the one that git has (V35).
-        let in_git = InGit::of(self.stage);
-        let left = in_git.present().filter(|_| Abort::of(self.stage, &self.stage.spec.vector).is_none());
-        let is_good = |vector: &&str| {
-            !is_rolled_back(self.stage, vector) && !is_withdrawn(self.stage, vector) && left != Some(vector)
-        };
-        let mut good = self.earlier().into_iter().filter(is_good);
-        let wanted = &*self.stage.spec.vector;
-        if left.is_some() && self.activated.iter().map(String::as_str).find(is_good) == Some(wanted) {
-            return Err(format!(
-                "the stage's last good vector, {wanted}, is already waiting to be committed or merged; run \
-                 `konfidence status -n {}` to see why, or choose an older vector with `--version`",
-                self.project
-            ));
-        }
-        let Some(vector) = good.next() else {
-            return Err(
-                "the stage's history has no good vector to return to; deploy one with `konfidence promote`".into()
-            );
-        };
+    /// Returns the newest earlier vector without a flaw, and a warning about each failed one that it skips.
+    pub(super) fn last_good(&self) -> Result<(String, Vec<String>), String> {
+        let (left, earlier) = (self.left(), self.earlier());
+        let mut good = earlier.iter().filter(|earlier| earlier.flaw.is_none()).map(|earlier| &*earlier.vector);
+        // Someone who comes just after an automatic revert means the vector that has failed, and not the one that runs again.
+        let is_reverted = self.is_active(&left) && has_reverted(self.stage, self.activated);
+        let vector = if is_reverted { Some(&*left) } else { good.next() };
+        let skipped = earlier.iter().take_while(|earlier| !is_reverted && Some(&*earlier.vector) != vector);
+        let warnings: Vec<_> = skipped.filter_map(|earlier| self.failure_of(earlier)).collect();
+        let Some(vector) = vector else { return Err(self.nothing_good(&earlier, warnings.first())) };
         if self.has_returned_to(vector) {
             return Err(self.returned_already(vector, good.next()));
         }
-        Ok(vector)
+        Ok((vector.into(), warnings))
     }
 
-    /// Returns the vectors that the Stage has had and does not ask for, newest first and each once.
-    fn earlier(&self) -> Vec<&'a str> {
-        // Without delivery a Stage has no history but its promotions.
-        let promoted = self.promoted().filter(|_| self.activated.is_empty() && !self.stage.has(&CLUSTER));
-        let mut earlier = Vec::new();
-        for vector in self.activated.iter().map(String::as_str).chain(promoted) {
-            if vector != self.stage.spec.vector && !earlier.contains(&vector) {
-                earlier.push(vector);
+    /// Returns the newest vector without a flaw that is older than `vector`.
+    pub(super) fn good_before(&self, vector: &str) -> Option<String> {
+        let earlier = self.earlier();
+        let start = earlier.iter().position(|earlier| earlier.vector == vector).map_or(0, |position| position + 1);
+        earlier.into_iter().skip(start).find(|earlier| earlier.flaw.is_none()).map(|earlier| earlier.vector)
+    }
+
+    /// Returns the command that rolls the Stage back to `vector`.
+    pub(super) fn command(&self, vector: &str) -> String {
+        let TargetRef { landscape, name, .. } = self.target;
+        let stage = if self.stage.has(&IN_GIT) {
+            format!("{name} --to {landscape}")
+        } else {
+            format!("stage/{landscape}/{name}")
+        };
+        let version = shortest_name(vector, &self.choices());
+        format!("`konfidence rollback {stage} --version {version} -m REASON -n {}`", self.project)
+    }
+
+    fn failure_of(&self, earlier: &Earlier) -> Option<String> {
+        let Some(Flaw::Failed(cause)) = &earlier.flaw else { return None };
+        Some(format!(
+            "the rollback skips {}, because that was failing when this stage last ran it ({cause}); to go back to it \
+             anyway, run {}",
+            earlier.vector,
+            self.command(&earlier.vector)
+        ))
+    }
+
+    fn nothing_good(&self, earlier: &[Earlier], failure: Option<&String>) -> String {
+        let taken_back = earlier.iter().find(|earlier| earlier.flaw == Some(Flaw::TakenBack));
+        let remedy = match (failure, taken_back.filter(|_| in_git(self.stage).is_some())) {
+            (Some(failure), _) => failure.clone(),
+            (None, Some(Earlier { vector, .. })) => {
+                format!(
+                    "the stage has gone back from {vector} before; to return to it anyway, run {}",
+                    self.command(vector)
+                )
             }
+            _ if earlier.iter().any(|earlier| earlier.flaw == Some(Flaw::DoesNotFit)) => {
+                "the earlier vectors have none of the stage's present components, so commit a version to git".into()
+            }
+            _ => "deploy one with `konfidence promote`".into(),
+        };
+        format!("the stage's history has no good vector to return to; {remedy}")
+    }
+
+    /// Returns the vectors that the Stage has had before the one that it leaves, newest first and each once.
+    fn earlier(&self) -> Vec<Earlier> {
+        // Without delivery a Stage has no history but its promotions.
+        if !self.activated.is_empty() || self.stage.has(&CLUSTER) {
+            return way_back(self.stage, self.activated, &self.left());
         }
+        let succeeded = self.promotions.iter().filter(|promotion| Phase::of_promotion(promotion) == Phase::Succeeded);
+        let promoted: Vec<_> = succeeded.map(|promotion| promotion.spec.vector.clone()).collect();
+        way_back(self.stage, &promoted, &self.left())
+    }
+
+    /// Returns the vectors that a user can name. The one in git is among them while the Stage asks for another.
+    fn choices(&self) -> Vec<Earlier> {
+        let (left, mut earlier) = (self.left(), self.earlier());
+        earlier.retain(|earlier| earlier.vector != left && earlier.flaw != Some(Flaw::DoesNotFit));
+        if left != self.stage.spec.vector && self.activated.contains(&left) {
+            earlier.insert(0, Earlier { vector: left.clone(), original: left, flaw: None, undoes_commit: false });
+        }
+        earlier.truncate(MAX_CHOICES);
         earlier
     }
 
-    fn promoted(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        let succeeded = self.promotions.iter().filter(|promotion| Phase::of_promotion(promotion) == Phase::Succeeded);
-        succeeded.map(|promotion| &*promotion.spec.vector)
-    }
-
-    fn choices(&self) -> Vec<&'a str> {
-        self.earlier().into_iter().take(MAX_CHOICES).collect()
+    pub(super) fn is_active(&self, vector: &str) -> bool {
+        self.stage.status.as_ref().and_then(|status| status.active.as_ref()).is_some_and(|it| it.vector == vector)
     }
 
     /// Returns whether an abort has taken the application back to `vector`. While that return runs, and after it has failed,
@@ -130,9 +176,9 @@ impl<'a> Past<'a> {
     fn has_returned_to(&self, vector: &str) -> bool {
         let Some(status) = &self.stage.status else { return false };
         has_application(self.stage)
-            && InGit::of(self.stage).present().is_none_or(|present| present == vector)
+            && in_git(self.stage).is_none_or(|present| present == vector)
             && Abort::of(self.stage, &self.stage.spec.vector).is_some()
-            && status.active.as_ref().is_some_and(|active| active.vector == vector)
+            && self.is_active(vector)
             && condition(&status.conditions, RETURNED).is_none_or(|returned| returned.status == "True")
     }
 
@@ -167,7 +213,8 @@ impl<'a> Past<'a> {
 }
 
 /// Returns the version of `vector`, or all of it if another of the `choices` has that version too.
-fn shortest_name<'a>(vector: &'a str, choices: &[&str]) -> &'a str {
-    let is_unique = |version: &&str| choices.iter().all(|other| *other == vector || !is_called(other, version));
+fn shortest_name<'a>(vector: &'a str, choices: &[Earlier]) -> &'a str {
+    let is_unique =
+        |version: &&str| choices.iter().all(|other| other.vector == vector || !is_called(&other.vector, version));
     split_vector(vector).map(|(_, version)| version).filter(is_unique).unwrap_or(vector)
 }

@@ -12,12 +12,11 @@ use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::version_history::is_withdrawn;
 use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
 use konfidence_sdk_core::kernel::Step;
-use konfidence_types::deployer::DeployerReason::{ChangedInGit, Deploying, Replaced, ReturnFailed};
+use konfidence_types::deployer::DeployerReason::{ChangedInGit, Deploying, Replaced};
 use konfidence_types::git::GitField;
 use kube::ResourceExt;
 
 use super::{Form, Steps, adoption};
-use crate::decide::goal::{Cause, Goal};
 use crate::decide::{Obstacle, confirm, jobs, store, writing};
 use crate::evidence::learning;
 use crate::exchange::Answer;
@@ -68,23 +67,6 @@ impl Form for App {
             Err(why) => return ControlFlow::Break(Some(Obstacle::Write((ChangedInGit, why.into())))),
         }
         ControlFlow::Break(None)
-    }
-
-    /// Keeps an automatic revert from undoing a commit of another writer, or a rollback (V31).
-    fn risk(&self, view: &View, _: &Record, goal: &Goal<'_>) -> Option<Verdict> {
-        let vector = &goal.stage_vector.vector;
-        let undoes = self.in_git.is_behind_adoption(vector) || is_withdrawn(&*view.stage, vector);
-        (goal.cause == Cause::Failure && undoes).then(|| {
-            let remedy =
-                format!("commit a fix, or let Konfidence revert anyway with `konfidence resume {}`", view.argument());
-            (
-                ReturnFailed,
-                format!(
-                    "Konfidence does not revert to {vector} automatically, because the revert would undo someone \
-                     else's commit or restore a version that was rolled back; {remedy}"
-                ),
-            )
-        })
     }
 
     fn has_unknown_image(&self, field: &GitField) -> bool {

@@ -71,8 +71,10 @@ pub(super) trait Form {
         ControlFlow::Continue(())
     }
 
-    /// Returns what the commit of `goal` could lose of the work of other writers.
-    fn risk(&self, view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verdict>;
+    /// Returns which adopted hotfix the commit of `goal` could lose.
+    fn risk(&self, _view: &View, _record: &Record, _goal: &Goal<'_>) -> Option<Verdict> {
+        None
+    }
 
     /// Returns whether the image of `field` is not known, so that it may be a database (V27).
     fn has_unknown_image(&self, _field: &GitField) -> bool {

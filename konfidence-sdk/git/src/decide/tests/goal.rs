@@ -1,12 +1,17 @@
 use konfidence_sdk_core::internal::eligibility::Effect::{
-    Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, Withdrawn,
+    Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, WaitsForRollback, Withdrawn,
 };
 use konfidence_sdk_core::internal::eligibility::{Candidate, Objection};
 
-use super::{propose, release, view};
-use crate::decide::Obstacle;
+use super::{NOW, propose, release, view};
 use crate::decide::goal::{Cause, goal};
+use crate::decide::{Obstacle, eligibility};
+use crate::load::View;
 use crate::record::{Aborted, Event, Phase};
+
+fn candidate(view: &View) -> Candidate {
+    eligibility::wanted(view, &view.record, NOW).unwrap()
+}
 
 fn reported(obstacle: Option<&Obstacle>) -> &'static str {
     match obstacle {
@@ -25,6 +30,8 @@ fn v12_v47_an_objection_decides_what_git_is_to_have() {
         (Some(WaitsForGates), true, "v2", ""),
         (Some(WaitsForCluster), false, "v1", "ClusterUnreachable"),
         (Some(WaitsForCluster), true, "v2", ""),
+        (Some(WaitsForRollback), false, "v1", "Held"),
+        (Some(WaitsForRollback), true, "v2", ""),
         (Some(Held), false, "v1", "Held"),
         (Some(Held), true, "v2", "Held"),
         (Some(NeedsApproval), false, "v1", "Held"),
@@ -38,7 +45,7 @@ fn v12_v47_an_objection_decides_what_git_is_to_have() {
             propose(&mut view, "v2");
         }
         let objections = Vec::from_iter(effect.map(|effect| Objection { effect, text: String::new(), key: None }));
-        let (goal, obstacle) = goal(&view, &view.record, Some(&Candidate::default()), &objections);
+        let (goal, obstacle) = goal(&view, &view.record, Some(&candidate(&view)), &objections);
         let found = (goal.unwrap().stage_vector.id.clone(), reported(obstacle.as_ref()));
         assert_eq!(found, (format!("prod-{expected}"), report), "{effect:?}, proposed: {is_proposed}");
     }
@@ -62,7 +69,7 @@ fn v17_v21_v31_what_is_reverted_while_a_newer_vector_is_held() {
         let case = format!("{:?}, adopted: {is_adopted}", committed.phase);
         view.record.committed = Some(committed);
         let held = [Objection { effect: Held, text: String::new(), key: None }];
-        let (goal, _) = goal(&view, &view.record, Some(&Candidate::default()), &held);
+        let (goal, _) = goal(&view, &view.record, Some(&candidate(&view)), &held);
         assert_eq!(goal.map(|goal| (&*goal.stage_vector.id, goal.cause)), expected.map(|it| ("prod-v1", it)), "{case}");
     }
 }

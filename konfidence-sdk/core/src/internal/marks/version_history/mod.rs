@@ -10,14 +10,18 @@ use serde::{Deserialize, Serialize};
 
 use super::Marked;
 use super::apps::{IN_GIT, InGit, LegacyWithdrawal};
+use super::configuration::id;
+use crate::internal::eligibility::tags::is_higher;
 use crate::internal::named::is_same_version;
-use crate::internal::versions::Versions;
+use crate::internal::versions::{Versions, tag};
 
 /// Stage: written by the domain `git`.
 pub const VERSION_HISTORY: Extension<VersionHistory> = Extension::new("konfidence.cloud/version-history");
 
 /// Maximum number of versions of one component.
 const MAX_VERSIONS: usize = 128;
+/// Maximum number of whole vectors.
+const MAX_VECTORS: usize = 64;
 /// Maximum size of all versions of a stage together, in bytes.
 const MAX_BYTES: usize = 16 << 10;
 
@@ -29,6 +33,12 @@ pub struct VersionHistory {
     pub commit: String,
     /// The versions of each component, each once, beginning with the present one.
     pub components: BTreeMap<String, Vec<Entry>>,
+    /// The same for all components together, each by the [`id`] of its versions. It is empty if there is only one component.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vectors: Vec<Entry>,
+    /// Whether some of these versions are only behind the second parent of a merge, so that the first-parent log lacks them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_merge: bool,
     /// Whether git has had older versions than these, or may have.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_cut: bool,
@@ -64,7 +74,17 @@ pub enum Departure {
     Withdrawn,
     /// The stage has withdrawn it and taken it again, or has left it for a version that it had withdrawn.
     WithdrawnBefore,
-    /// Some of the commits after it could not be read.
+    /// Some of the commits after it could not be read, or the log lacks it for an unknown reason.
+    Unknown,
+}
+
+/// What is known about the commit of a recorded history, when the log is read anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ancestry {
+    /// It is an ancestor of the head, so nothing was removed.
+    Kept,
+    /// It is none, so there has been a force-push.
+    Rewritten,
     Unknown,
 }
 
@@ -100,9 +120,7 @@ impl Entry {
 /// Returns whether the Stage of an app has gone back from one of the versions of `vector`.
 pub fn is_withdrawn(stage: &impl Resource, vector: &str) -> bool {
     let Some(versions) = Versions::in_name(vector).filter(|_| stage.has(&IN_GIT)) else { return false };
-    let history = VersionHistory::of(stage);
-    let mut entries = versions.iter().filter_map(|(component, version)| history.entry(component, version));
-    entries.any(Entry::is_withdrawn)
+    VersionHistory::of(stage).has_withdrawn_one_of(&versions)
 }
 
 impl VersionHistory {
@@ -154,60 +172,63 @@ impl VersionHistory {
         versions.iter().all(|(component, version)| self.present(component) == Some(version))
     }
 
+    /// Returns whether the stage has gone back from all of `versions` together. One image that it has taken back does not count,
+    /// unless nothing else is recorded about them.
+    pub fn has_gone_back_from(&self, versions: &Versions) -> bool {
+        ablate!(OneImageTakesBack => return self.has_withdrawn_one_of(versions));
+        let id = id(versions);
+        let whole = self.vectors.iter().find(|entry| entry.version == id);
+        whole.map_or_else(|| self.has_withdrawn_one_of(versions), Entry::is_withdrawn)
+    }
+
+    fn has_withdrawn_one_of(&self, versions: &Versions) -> bool {
+        versions.iter().filter_map(|(component, version)| self.entry(component, version)).any(Entry::is_withdrawn)
+    }
+
     /// Notes that `commit` has `versions`. A return to an earlier version withdraws those in between.
     pub fn record(&mut self, commit: &str, versions: &Versions) {
         if !self.is_at(versions) || self.commit.is_empty() {
             self.commit = commit.into();
         }
         for (component, version) in versions.iter() {
-            let entries = self.components.entry(component.into()).or_default();
-            let position = entries.iter().position(|entry| entry.version == version);
-            let new = || Entry { version: version.into(), ..Entry::default() };
-            let mut entry = position.map_or_else(new, |position| entries.remove(position));
-            // After a revert has been reverted, the stage's own rollback still has to find the version before both.
-            let is_taken_again = entry.is_withdrawn();
-            let departure = if is_taken_again { Departure::WithdrawnBefore } else { Departure::Withdrawn };
-            entries[..position.unwrap_or(0)].iter_mut().for_each(|between| between.depart(departure));
-            if is_taken_again {
-                entry.departure = Some(Departure::WithdrawnBefore);
+            enter(self.components.entry(component.into()).or_default(), version);
+        }
+        if versions.iter().nth(1).is_some() {
+            enter(&mut self.vectors, &id(versions));
+        }
+    }
+
+    /// Lets the next record of `versions` count as a return, as far as they are what later stages had at their set-up.
+    ///
+    /// The stage's own log may begin after those, as it does when its files were created later (V32).
+    pub fn expect_return(&mut self, versions: &Versions, of_later_stages: &[Versions]) {
+        ablate!(OnlyTheLogShowsReturns => return);
+        for (component, version) in versions.iter() {
+            let is_older = of_later_stages.iter().any(|later| later.get(component) == Some(version));
+            if is_older
+                && self.entry(component, version).is_none()
+                && let Some(entries) = self.components.get_mut(component)
+            {
+                let lower = entries.iter().position(|entry| is_higher(tag(&entry.version), tag(version)));
+                entries.insert(lower.unwrap_or(entries.len()), Entry { version: version.into(), ..Entry::default() });
             }
-            entries.insert(0, entry);
         }
     }
 
     /// Adds what was `recorded` earlier to a history that was read anew, so that a force-push erases nothing.
-    pub fn keep(&mut self, recorded: &Self) {
+    pub fn keep(&mut self, recorded: &Self, ancestry: Ancestry) {
+        let keeping = Keeping { ancestry, is_cut: self.is_cut, has_merge: recorded.has_merge };
         for (component, entries) in &mut self.components {
-            let earlier = recorded.entries(component);
-            let is_read = |known: &Entry| entries.iter().any(|entry| entry.version == known.version);
-            // What git no longer has, after a version that it still has, was removed by a force-push.
-            let last_read = earlier.iter().rposition(is_read).unwrap_or(0);
-            let present = entries.first().map(|entry| entry.version.clone());
-            let returned_to =
-                earlier.iter().position(|it| Some(&it.version) == present.as_ref() && it.departure.is_none());
-            let has_gap = self.is_cut && !earlier.first().is_some_and(is_read);
-            for (position, known) in earlier.iter().enumerate() {
-                let read = entries.iter().position(|entry| entry.version == known.version);
-                let mut kept = known.clone();
-                let is_removed = position < returned_to.unwrap_or(0) || (read.is_none() && position < last_read);
-                if !kept.is_withdrawn() && (is_removed || (read.is_none() && has_gap)) {
-                    kept.depart(if is_removed { Departure::Withdrawn } else { Departure::Unknown });
-                }
-                if read == Some(0) && kept.is_withdrawn() {
-                    kept.departure = Some(Departure::WithdrawnBefore);
-                }
-                match read {
-                    Some(read) if entries[read].departures < kept.departures => entries[read] = kept,
-                    Some(_) => {}
-                    None => entries.push(kept),
-                }
-            }
+            keeping.add(entries, recorded.entries(component));
         }
+        keeping.add(&mut self.vectors, &recorded.vectors);
+        self.has_merge = recorded.has_merge;
     }
 
     /// Forgets the components that `present` lacks, and the oldest versions beyond the limits.
     pub fn trim(&mut self, present: &Versions) {
         self.components.retain(|component, _| present.get(component).is_some());
+        self.vectors.truncate(MAX_VECTORS);
         let share = MAX_BYTES / self.components.len().max(1);
         for entries in self.components.values_mut() {
             let mut size = 0;
@@ -224,64 +245,64 @@ impl VersionHistory {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the history of a log in which each letter is a version.
-    fn of_log(log: &str) -> VersionHistory {
-        let mut history = VersionHistory::default();
-        log.chars().for_each(|version| history.record("c", &Versions::from_iter([("web", version)])));
-        history
+/// Makes `version` the present one of `entries`.
+fn enter(entries: &mut Vec<Entry>, version: &str) {
+    let position = entries.iter().position(|entry| entry.version == version);
+    let new = || Entry { version: version.into(), ..Entry::default() };
+    let mut entry = position.map_or_else(new, |position| entries.remove(position));
+    // After a revert has been reverted, the stage's own rollback still has to find the version before both.
+    let is_taken_again = entry.is_withdrawn();
+    let departure = if is_taken_again { Departure::WithdrawnBefore } else { Departure::Withdrawn };
+    entries[..position.unwrap_or(0)].iter_mut().for_each(|between| between.depart(departure));
+    if is_taken_again {
+        entry.departure = Some(Departure::WithdrawnBefore);
     }
+    entries.insert(0, entry);
+}
 
-    /// Marks a withdrawn version with `-`, one that was withdrawn before with `~`, and an unknown fate with `?`.
-    fn shown(history: &VersionHistory) -> String {
-        let entries = history.entries("web").iter().map(|entry| {
-            let mark = match entry.departure {
-                None => "",
-                Some(Departure::Withdrawn) => "-",
-                Some(Departure::WithdrawnBefore) => "~",
-                Some(Departure::Unknown) => "?",
+/// What explains why a log that was read anew lacks recorded versions.
+struct Keeping {
+    ancestry: Ancestry,
+    is_cut: bool,
+    has_merge: bool,
+}
+
+impl Keeping {
+    fn add(&self, entries: &mut Vec<Entry>, earlier: &[Entry]) {
+        let find = |entries: &[Entry], known: &Entry| entries.iter().position(|entry| entry.version == known.version);
+        let is_read = |known: &Entry| find(entries, known).is_some();
+        // What git no longer has, after a version that it still has, is missing. Behind a merge, only the newest versions can be.
+        let end_of_missing =
+            if self.has_merge { earlier.iter().position(is_read) } else { earlier.iter().rposition(is_read) };
+        let has_gap = self.is_cut && !earlier.first().is_some_and(is_read);
+        let returned_to = earlier.iter().position(|it| find(entries, it) == Some(0) && it.departure.is_none());
+        for (position, known) in earlier.iter().enumerate() {
+            let read = find(entries, known);
+            let is_missing = read.is_none() && Some(position) < end_of_missing;
+            let departure = match self.ancestry {
+                _ if Some(position) < returned_to => Some(Departure::Withdrawn),
+                Ancestry::Kept => None,
+                Ancestry::Rewritten if is_missing => Some(Departure::Withdrawn),
+                _ => (is_missing || (read.is_none() && has_gap)).then_some(Departure::Unknown),
             };
-            entry.version.clone() + &mark.repeat(entry.departures as usize)
-        });
-        entries.collect::<Vec<_>>().join(" ")
-    }
-
-    #[test]
-    fn v32_a_return_withdraws_the_versions_in_between() {
-        for (log, expected) in [
-            ("abbc", "c b a"),
-            ("aba", "a b-"),
-            ("abcad", "d a c- b-"),
-            ("abcb", "b c- a"),
-            ("abab", "b~ a~"),
-            ("ababa", "a~ b--"),
-            ("abacb", "b~ c~ a~"),
-            ("abcba", "a b- c--"),
-        ] {
-            assert_eq!(shown(&of_log(log)), expected, "{log}");
-        }
-    }
-
-    #[test]
-    fn v45_a_force_push_erases_nothing() {
-        // What was recorded, the log that git has now, whether that log is cut, and the result.
-        for (recorded, log, is_cut, expected) in [
-            ("abc", "ab", false, "b a c-"),
-            ("abc", "abd", false, "d b a c-"),
-            ("abc", "c", false, "c b a"),
-            ("aba", "a", false, "a b-"),
-            ("aba", "ab", false, "b~ a"),
-            ("aba", "aba", false, "a b-"),
-            ("bc", "abca", false, "a c- b-"),
-            ("abc", "cb", true, "b c- a"),
-            ("abc", "de", true, "e d c? b? a?"),
-        ] {
-            let mut history = VersionHistory { is_cut, ..of_log(log) };
-            history.keep(&of_log(recorded));
-            assert_eq!(shown(&history), expected, "{recorded}, then {log}");
+            let mut kept = known.clone();
+            if let Some(departure) = departure.filter(|_| !kept.is_withdrawn()) {
+                kept.depart(departure);
+            }
+            if read == Some(0) && kept.is_withdrawn() {
+                kept.departure = Some(Departure::WithdrawnBefore);
+            }
+            // A version that may still be promoted keeps its place before the older ones.
+            let older = earlier[position..].iter().find_map(|older| find(entries, older));
+            match (read, older.filter(|_| !kept.is_withdrawn())) {
+                (Some(read), _) if entries[read].departures < kept.departures => entries[read] = kept,
+                (Some(_), _) => {}
+                (None, Some(older)) => entries.insert(older.max(1), kept),
+                (None, None) => entries.push(kept),
+            }
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

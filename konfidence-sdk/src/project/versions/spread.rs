@@ -1,0 +1,100 @@
+//! The other stages that have the version which a rollback takes back, or that will still get it (V78).
+
+use std::collections::BTreeMap;
+
+use konfidence_sdk_core::indexes::{CONFIGS_BY_TARGET, PROMOTIONS_BY_TARGET};
+use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git};
+use konfidence_sdk_core::internal::marks::{Abort, Marked, ROLLBACK};
+use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::internal::versions::{committed_changes, tag};
+use konfidence_types::{VectorPromotion, VectorPromotionConfig};
+use kube::ResourceExt;
+
+use super::{LandscapeStage, Versions, unless_forbidden};
+use crate::project::entry::Entry;
+use crate::promotion::Phase;
+use crate::store::{Query, StoreError};
+
+/// A Stage of the same app, with the Landscape that it follows and the promotions that wait for it.
+struct Other {
+    stage: LandscapeStage,
+    source: Option<String>,
+    waiting: Vec<VectorPromotion>,
+}
+
+/// Returns whether the stage `later` follows `earlier`, directly or through further stages.
+fn follows(all: &BTreeMap<String, Other>, later: &str, earlier: &str) -> bool {
+    let source = |name: &str| all.get(name)?.source.as_deref();
+    std::iter::successors(source(later), |name| source(name)).take(all.len()).any(|name| name == earlier)
+}
+
+impl Entry<'_> {
+    /// Returns a warning for each stage that the rollback `promotion` does not protect, with the command that does.
+    pub(in crate::project) async fn others_with_bad_version(
+        &self,
+        promotion: &VectorPromotion,
+    ) -> Result<Vec<String>, StoreError> {
+        let Some(from) = promotion.value(&ROLLBACK_FROM) else { return Ok(Vec::new()) };
+        let (target, project) = (&promotion.spec.target, self.project);
+        let all = self.stages_of(&target.name).await?;
+        let versions = |vector: &str| all.values().find_map(|other| other.stage.ledger.versions(vector));
+        let Some((kept, left)) = versions(&promotion.spec.vector).zip(versions(&from)) else { return Ok(Vec::new()) };
+        let changes = committed_changes(&kept, &left);
+        let bad_version_in = |versions: Option<Versions>| {
+            let versions = versions?;
+            changes.iter().find_map(|change| {
+                let (bad, own) = change.to.as_ref().zip(versions.get(&change.component))?;
+                is_same_version(bad, own).then(|| format!("{} {}", change.component, tag(bad)))
+            })
+        };
+        let mut warnings = Vec::new();
+        for (name, other) in all.iter().filter(|(name, _)| **name != target.landscape) {
+            let stage = &*other.stage.stage;
+            // The version has come from the stages before this one, so of course they have it.
+            if follows(&all, &target.landscape, name) || Rollback::waiting(stage).is_some() {
+                continue;
+            }
+            let subject = other
+                .stage
+                .app()
+                .map_or(format!("stage/{name}/{}", stage.name_any()), |app| format!("{app} --to {name}"));
+            if let Some(bad) = bad_version_in(other.stage.ledger.present()) {
+                warnings.push(format!(
+                    "{name} has {bad} too, and keeps it; roll it back there with `konfidence rollback {subject} -m REASON -n {project}`"
+                ));
+                continue;
+            }
+            // A later stage does not take the version while this rollback waits, nor after it.
+            if follows(&all, name, &target.landscape) {
+                continue;
+            }
+            let is_on_its_way = in_git(stage).is_some_and(|present| present != stage.spec.vector)
+                && Abort::of(stage, &stage.spec.vector).is_none();
+            let started = is_on_its_way.then(|| (&stage.spec.vector, format!("abort {subject}")));
+            let waiting = other.waiting.iter().map(|it| (&it.spec.vector, format!("reject {}", it.name_any())));
+            warnings.extend(started.into_iter().chain(waiting).filter_map(|(vector, command)| {
+                let bad = bad_version_in(versions(vector))?;
+                Some(format!(
+                    "{name} will still get {bad}; stop that with `konfidence {command} -m REASON -n {project}`"
+                ))
+            }));
+        }
+        Ok(warnings)
+    }
+
+    /// Returns the Stages of an app, or those of a project with `components`, by their Landscapes.
+    async fn stages_of(&self, app: &str) -> Result<BTreeMap<String, Other>, StoreError> {
+        let mut all = BTreeMap::new();
+        for (landscape, namespace) in self.promotions().stage_namespaces(self.project).await?.by_landscape {
+            let Some(stage) = unless_forbidden(self.stage_of(app, &landscape, &namespace).await)? else { continue };
+            let place = format!("{landscape}/{}", stage.stage.name_any());
+            let configs = Query::<VectorPromotionConfig>::within(self.project).by(CONFIGS_BY_TARGET, &place);
+            let source = self.store.list(&configs).await?.items.iter().find_map(|it| it.spec.source.landscape.clone());
+            let promotions = Query::<VectorPromotion>::within(self.project).by(PROMOTIONS_BY_TARGET, &place);
+            let mut waiting = self.store.list(&promotions).await?.items;
+            waiting.retain(|it| Phase::of_promotion(it).may_yet_run() && !it.has(&ROLLBACK));
+            all.insert(landscape, Other { stage, source, waiting: waiting.iter().map(|it| (**it).clone()).collect() });
+        }
+        Ok(all)
+    }
+}
