@@ -115,7 +115,7 @@ fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> O
         div {
             div.row.wrap { b { (review.title) } span.tag { (flow.project()) } }
             p { "Waits for approval for " b { (review.stage) } span.dim { " · " (since(decision.since(), call.now())) } }
-            (super::reviews::rollback(review))
+            (super::reviews::rollback(&review))
             @for warning in &review.warnings { div.toned.blocked { "Warning: " (warning) "." } }
         }
         a.button href=(decision.page()) { "Review…" span.unseen { " " (review.app) " for " (review.stage) } }

@@ -223,6 +223,8 @@ mod enabled {
         ForgetsRollbacks,
         /// V76 of git: a flow's promotion does not wait for a rollback of its Stage.
         ReleasesOvertakeRollbacks,
+        /// V76 of git: the next release does not wait until a rollback has run.
+        RollbacksGetNoTurn,
         /// V76 of git: a rollback that waits holds no commit and no merge.
         RollbacksHoldNothing,
         /// V77 of git: a pull request that has stayed open has the gates of the newer vector.

@@ -89,6 +89,11 @@ fn v76_a_release_does_not_replace_a_rollback() {
 }
 
 #[test]
+fn v76_a_release_waits_until_a_rollback_has_run() {
+    is_needed(Ablation::RollbacksGetNoTurn, "prod has two releases", &[SlowProd, RollBack, Release], "had its turn");
+}
+
+#[test]
 fn v76_prod_waits_for_the_rollback_of_an_earlier_stage() {
     for event in [RollBackStaging, RollBackDev] {
         is_needed(Ablation::RollbacksHoldNothing, "every stage has pull requests", &[event], "waits for its rollback");

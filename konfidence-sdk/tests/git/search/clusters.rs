@@ -8,7 +8,7 @@ use konfidence_sdk::store::engine::Scope;
 use konfidence_sdk::store::{MemoryStore, Precondition};
 use serde_json::{Value, json};
 
-use super::facts::{Cluster, Facts};
+use super::facts::{Cluster, Facts, Outcome};
 use crate::host::URL;
 
 /// The caches by stage, each with what it was last given. The kubeconfig of a cluster is the name of its stage.
@@ -23,6 +23,9 @@ impl Clusters for Caches {
 
 /// Lets each Argo CD sync what git has at `head`, and notes what runs.
 pub(super) fn sync(facts: &mut Facts, head: &str) {
+    for rollback in facts.rollbacks.values_mut().filter(|rollback| rollback.outcome == Outcome::Arrived) {
+        rollback.age += 1;
+    }
     for stage in facts.clusters.keys().cloned().collect::<Vec<_>>() {
         let wanted = facts.present(&stage).version.clone();
         let is_observed = !facts.is_paused;
@@ -36,6 +39,9 @@ pub(super) fn sync(facts: &mut Facts, head: &str) {
         let run = cluster.runs.entry(cluster.version.clone()).or_default();
         let crashes = run.crashes_since.is_some() && !cluster.is_scaled_to_zero;
         run.has_run |= !crashes && !run.fails_its_hook;
+        if !crashes && !run.fails_its_hook {
+            cluster.last_running.clone_from(&cluster.version);
+        }
         run.has_had_pod |= !crashes && !cluster.is_scaled_to_zero;
         run.was_seen_to_crash |= crashes && is_visible;
         if is_visible && is_present {

@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 
-use super::facts::{Facts, Gate, Images, Settings, Writer};
+use super::facts::{Facts, Gate, Images, Outcome, Settings, Writer};
 use super::people::Role::{Approver, Gatekeeper};
 use super::starts::{APPROVAL, MERGE};
 use super::world::{Running, World};
@@ -222,6 +222,7 @@ impl World {
         self.clock.advance(SignedDuration::from_hours(25));
         let mut facts = self.facts();
         facts.overrides.clear();
+        facts.rollbacks.values_mut().filter(|it| it.outcome == Outcome::Arrived).for_each(|it| it.age += 3000);
         for cluster in facts.clusters.values_mut() {
             cluster.runs.entry(cluster.version.clone()).or_default().has_soaked = true;
         }
@@ -338,7 +339,10 @@ impl Running<'_> {
             RequireMerge => self.change_settings(|settings| settings.prod = MERGE.into())?,
             AddStage => self.change_settings(|it| it.stages.insert(it.stages.len() - 1, "qa".into()))?,
             PruneStaging => self.change_settings(|settings| settings.stages.retain(|stage| stage != "staging"))?,
-            AddImage => self.change_settings(|settings| settings.images = Images::Two)?,
+            AddImage => {
+                world.facts().fields_changed_at = now.unwrap();
+                self.change_settings(|settings| settings.images = Images::Two)?;
+            }
         }
         if has_happened {
             world.host.state().is_down = false;

@@ -99,6 +99,8 @@ pub(super) struct Rollback {
     pub(super) outcome: Outcome,
     /// Whether it has the votes that a gate asks for.
     pub(super) has_votes: bool,
+    /// The number of ticks since it has arrived.
+    pub(super) age: u32,
     /// The name that the person was given for it.
     pub(super) promotion: String,
 }
@@ -134,6 +136,9 @@ pub(super) struct Cluster {
     /// The version that Argo CD has synced, and the commit at which it did.
     pub(super) version: String,
     pub(super) revision: String,
+    /// The last version that it has synced without a failure.
+    #[serde(default)]
+    pub(super) last_running: String,
     /// The number of ticks since that sync.
     pub(super) age: u32,
     pub(super) lost_since: Option<Moment>,
@@ -155,6 +160,8 @@ pub(super) struct Facts {
     pub(super) approvals: Vec<Approval>,
     /// The stage that has a policy with a freeze, and whether that is in force.
     pub(super) freeze: Option<(String, bool)>,
+    /// When the app last gained an image, after which what git has counts as a person's commit.
+    pub(super) fields_changed_at: Moment,
     pub(super) gate: Option<Gate>,
     /// The stages and versions for which a gatekeeper's override is in force.
     pub(super) overrides: BTreeSet<(String, String)>,
@@ -215,6 +222,18 @@ impl Facts {
     pub(super) fn due_rollback(&self, stage: &str) -> Option<&Rollback> {
         let waiting = self.rollbacks.get(stage).filter(|rollback| rollback.outcome == Outcome::Waiting);
         waiting.filter(|rollback| self.present(stage).at <= rollback.knows_until)
+    }
+
+    /// Returns whether git has a rollback of `stage` that the cluster has yet to sync, and that has not had ten minutes for that.
+    pub(super) fn lacks_turn(&self, stage: &str) -> bool {
+        let cluster = &self.clusters[stage];
+        self.rollbacks.get(stage).is_some_and(|rollback| {
+            let is_present = rollback.outcome == Outcome::Arrived && self.present(stage).version == rollback.to;
+            is_present
+                && cluster.version == rollback.from
+                && self.run(stage, &rollback.from).was_seen_to_run
+                && rollback.age < 19
+        })
     }
 
     /// Adds a commit of the main branch.

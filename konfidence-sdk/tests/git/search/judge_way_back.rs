@@ -101,13 +101,16 @@ pub(super) fn judge_answer(facts: &Facts, stage: &str, answer: Option<&str>) -> 
 pub(super) fn is_revert_due(facts: &Facts, stage: &str) -> bool {
     let present = facts.present(stage);
     let run = facts.run(stage, &present.version);
-    let Some(before) = earlier(facts, stage).find(|change| facts.run(stage, &change.version).has_run) else {
+    let Some(before) = earlier(facts, stage).find(|change| change.version == facts.clusters[stage].last_running) else {
         return false;
     };
     let undoes_commit = facts.changes(stage).iter().any(|later| later.at > before.at && later.writer == Writer::Person);
     run.crashes_since.is_some()
         && !run.has_run
         && !undoes_commit
+        && facts.fields_changed_at < present.at
+        // A person may have closed the revert's pull request.
+        && !facts.refused.contains(&before.version)
         && has_run_well(facts, stage, &before.version)
         && facts.run(stage, &before.version).crashes_since.is_none()
 }

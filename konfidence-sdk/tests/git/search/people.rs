@@ -173,6 +173,9 @@ impl World {
         if facts.due_rollback(stage).is_some() && !is_repeat {
             return Err("a repeated rollback adds a second request".into());
         }
+        if !is_repeat {
+            facts.overrides.remove(&(stage.into(), to.clone()));
+        }
         if role == Role::Gatekeeper && facts.is_frozen(stage, &to) {
             facts.overrides.insert((stage.into(), to.clone()));
         }
@@ -181,7 +184,7 @@ impl World {
         if is_repeat {
             facts.rollbacks.get_mut(stage).unwrap().has_votes |= has_votes;
         } else if to != from {
-            let rollback = Rollback { from, to, knows_until, outcome: Outcome::Waiting, has_votes, promotion };
+            let rollback = Rollback { from, to, knows_until, outcome: Outcome::Waiting, has_votes, age: 0, promotion };
             facts.rollbacks.insert(stage.into(), rollback);
         }
         Ok(true)

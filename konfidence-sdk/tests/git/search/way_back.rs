@@ -85,6 +85,19 @@ fn v75_only_a_rollback_that_arrives_marks_a_version() {
 }
 
 #[test]
+fn v75_the_annotation_alone_lifts_no_hold() {
+    let world = story("prod waits for a merge", &[CrashStaging], "1.0.0", "is failing in staging");
+    for promotion in world.collection("VectorPromotion").unwrap().list(None).items {
+        let annotations = json!({"konfidence.cloud/rollback": "it is urgent"});
+        let metadata =
+            json!({"namespace": "shop", "name": promotion.json()["metadata"]["name"], "annotations": annotations});
+        world.apply(&json!({"kind": "VectorPromotion", "metadata": metadata}));
+    }
+    world.play(&[Merge]);
+    assert_eq!(world.in_prod(), "1.0.0");
+}
+
+#[test]
 fn v75_a_repeat_names_the_version_that_goes_further() {
     let world = story("a rollback waits for a merge", &[], "1.2.0", "");
     let (first, second) = (world.ask(None), world.ask(Some("cart=1.1.0")));
@@ -129,6 +142,17 @@ fn v76_a_version_goes_on_if_its_rollback_is_cancelled() {
     world.settle_unjudged();
     world.play(&[PassDay]);
     assert_eq!(world.in_prod(), "1.1.0", "{}", world.told());
+}
+
+#[test]
+fn v76_a_rollback_that_never_runs_holds_no_fix_for_long() {
+    story("prod has two releases", &[SlowProd, RollBack, Release], "1.1.0", "waits until the stage's rollback");
+    story("prod has two releases", &[SlowProd, RollBack, Release, PassDay], "1.3.0", "");
+}
+
+#[test]
+fn v35_a_release_does_not_replace_the_revert_of_components() {
+    story("the project has components", &[ReleaseCrashingInProd, Merge, Release, Merge], "1.2.0", "");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //!   promotion: `rollback-from` ─► Stage: `rollback-requested` ─► Stage: `rollback-started` ─► git commits ─► Stage: `rolled-back`
 //! ```
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use konfidence_types::extension::Extension;
 use konfidence_types::{Stage, VectorPromotion};
 use kube::Resource;
@@ -14,7 +14,8 @@ use super::apps::{ADOPTED, IN_GIT, InGit};
 use super::holds::is_renewal;
 use super::ledger::Ledger;
 use super::version_history::is_withdrawn;
-use super::{Abort, MAX_ROLLED_BACK, Marked, ROLLBACK};
+use super::{Abort, MAX_ROLLED_BACK, Marked, ROLLBACK, is_active};
+use crate::clock::after;
 use crate::internal::eligibility::consent::is_by_hand;
 use crate::internal::way_back::fitted;
 
@@ -24,6 +25,9 @@ pub const ROLLBACK_FROM: Extension<String> = Extension::new("konfidence.cloud/ro
 pub const ROLLBACK_REQUESTED: Extension<Rollback> = Extension::new("konfidence.cloud/rollback-requested");
 /// Stage: the rollback that has written its vector.
 pub const ROLLBACK_STARTED: Extension<Rollback> = Extension::new("konfidence.cloud/rollback-started");
+
+/// How long a rollback may take to run before the next release goes ahead all the same.
+const TURN: SignedDuration = SignedDuration::from_mins(10);
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -130,4 +134,17 @@ pub fn healthy_after_cancel(stage: &Stage, active: &str) -> Option<Timestamp> {
         Ledger::of(stage).entries.into_iter().next().filter(|it| it.vector == active && it.failing.is_none())?;
     let observed_since = stage.value(&IN_GIT).map_or(Some(Timestamp::MIN), |in_git| in_git.observed_since)?;
     Some(entry.recovered.map_or(observed_since, |recovered| recovered.max(observed_since)))
+}
+
+/// Returns until when the flow's next release waits for a rollback that git has, and that has neither run nor failed yet.
+///
+/// That release could not be reverted otherwise, because the active vector is the one that was rolled back (V76).
+pub fn end_of_turn(stage: &Stage) -> Option<Timestamp> {
+    ablate!(RollbacksGetNoTurn => return None);
+    let started =
+        stage.value(&ROLLBACK_STARTED).filter(|it| !is_active(stage) && Abort::of(stage, &it.to).is_none())?;
+    let ledger = Ledger::of(stage);
+    ledger.entries.first().filter(|entry| entry.vector == started.to && entry.failing.is_none())?;
+    let (_, replaced_at) = ledger.entry(&started.from)?.active?;
+    Some(after(replaced_at, TURN))
 }

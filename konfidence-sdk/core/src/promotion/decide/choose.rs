@@ -19,7 +19,7 @@ use super::queue::Successor;
 use super::stage_failure::WritePhase;
 use super::write::Transition;
 use crate::event::Severity;
-use crate::internal::marks::rollbacks::yields_to_rollback;
+use crate::internal::marks::rollbacks::{end_of_turn, yields_to_rollback};
 #[cfg(feature = "ablation")]
 use crate::promotion::ablation;
 use crate::promotion::objects::state::Phase;
@@ -72,7 +72,9 @@ impl Deciding<'_> {
         let snapshot = self.snapshot;
         match snapshot.target_stage(&next.stored.spec.target) {
             Err(missing) => self.block(index, &missing),
-            Ok(stage) if self.waits_for_rollback(next, stage) => {}
+            Ok(stage) if self.waits_for_rollback(next, stage) => {
+                end_of_turn(stage).filter(|end| self.now < *end).into_iter().for_each(|end| self.plan.wake_at(end));
+            }
             Ok(stage) if self.is_cleared_to_start(next, stage) && amended_request(next, stage).is_none() => {
                 self.start(index, stage);
             }

@@ -7,7 +7,7 @@ use super::member::Member;
 use crate::internal::marks::apps::InGit;
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::rollbacks::{
-    ROLLBACK_FROM, ROLLBACK_REQUESTED, ROLLBACK_STARTED, Rollback, in_git, yields_to_rollback,
+    ROLLBACK_FROM, ROLLBACK_REQUESTED, ROLLBACK_STARTED, Rollback, end_of_turn, in_git, yields_to_rollback,
 };
 use crate::internal::marks::{ABORTED, Marked, vector_history};
 use crate::promotion::steps::{Action, Write, step};
@@ -43,10 +43,12 @@ pub(super) fn changed_marks(promotion: &VectorPromotion, stage: &Stage) -> Vec<(
 }
 
 impl Deciding<'_> {
-    /// Returns whether `member` waits until a rollback of `stage` has reached git or has ended.
+    /// Returns whether `member` waits until a rollback of `stage` has had its turn or has ended.
     pub(crate) fn waits_for_rollback(&self, member: &Member, stage: &Stage) -> bool {
-        (self.members.iter().any(Member::is_waiting_rollback) || Rollback::waiting(stage).is_some())
-            && yields_to_rollback(&member.stored)
+        let has_rollback = self.members.iter().any(Member::is_waiting_rollback)
+            || Rollback::waiting(stage).is_some()
+            || end_of_turn(stage).is_some_and(|end| self.now < end);
+        has_rollback && yields_to_rollback(&member.stored)
     }
 
     /// Shows on the target which rollback waits for an approval or a gate. The domain `git` reads no promotion that has not started.

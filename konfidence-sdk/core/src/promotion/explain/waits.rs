@@ -87,7 +87,7 @@ impl Explainer<'_> {
     }
 
     fn rollback_wait(&self, member: &Member) -> Fact {
-        let text = format!("{} waits until the stage's rollback has reached git", member.vector());
+        let text = format!("{} waits until the stage's rollback has run", member.vector());
         match self.decided.members.iter().rfind(|other| other.is_waiting_rollback()) {
             Some(rollback) => wait(Blocked, "Rollback", format!("{text}, or is rejected")).remedied([Remedy::Reject {
                 namespace: self.facts.key.namespace().into(),

@@ -56,7 +56,7 @@ impl Form for Components {
     }
 
     fn keeps_pull_request(&self, release: &Release) -> bool {
-        release.is_draft && !release.goes_back
+        release.is_draft || release.goes_back
     }
 
     fn next_poll(&self, time: Timestamp, interval: SignedDuration) -> Timestamp {
