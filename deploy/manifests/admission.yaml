@@ -659,7 +659,8 @@ spec:
   - expression: '!([''mark'', ''cleared'', ''allowance'', ''rollout'', ''served'', ''verified'',
       ''rolled-back'', ''journal'', ''outdated'', ''recalled'', ''returned'', ''unproven'',
       ''active-checks'', ''activated'', ''attended'', ''taken-back'', ''in-git'', ''adoption'',
-      ''versions'', ''passed'', ''held'', ''version-history''] .exists(key, ''konfidence.cloud/''
+      ''versions'', ''passed'', ''held'', ''version-history'', ''rollback-requested'',
+      ''rollback-started'', ''overtaken-allowance''] .exists(key, ''konfidence.cloud/''
       + key in variables.changedAnnotations))'
     message: what the policies of a Stage record on it is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
