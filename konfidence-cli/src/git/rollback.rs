@@ -4,15 +4,20 @@ use std::time::Duration;
 
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Endorsed;
-use konfidence_sdk::project::versions::internal::{RollbackState, in_git, way_on};
+use konfidence_sdk::project::versions::internal::{RollbackState, in_git, is_on_its_way, way_on};
 use konfidence_sdk::promotion::{conditions_of, gate_is_open, needs_approval};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::condition;
+use konfidence_types::condition_type::READY;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
+use crate::format::complain;
 
 /// How long the controllers get to commit the rollback or to open its pull request.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// A little more than the default time between two reads of git.
+const POLL: Duration = Duration::from_secs(25);
 const PACE: Duration = Duration::from_millis(250);
 
 /// What has become of a rollback in its first seconds.
@@ -20,6 +25,25 @@ pub(crate) struct Answer {
     state: RollbackState,
     /// The vector that git has.
     in_git: String,
+    /// What the Stage says about a rollback that has started and has not been answered in time.
+    delay: Option<String>,
+}
+
+/// Waits for the next poll of git if `stage` asks for a release that may just have been merged, and returns whether git has that.
+pub(crate) async fn has_just_merged(cluster: &Cluster, stage: &StageName) -> bool {
+    let deadline = Instant::now() + POLL;
+    let is_pending = async || cluster.policies().stage(stage).await.is_ok_and(|stage| is_on_its_way(&stage));
+    if !is_pending().await {
+        return false;
+    }
+    complain("waiting until git has been read again, in case a pull request has just been merged");
+    while is_pending().await {
+        if deadline <= Instant::now() {
+            return false;
+        }
+        sleep(PACE).await;
+    }
+    true
 }
 
 /// Waits for the first answer of the controllers, unless the rollback needs a person first. `None`: the Stage is not released
@@ -32,7 +56,14 @@ pub(crate) async fn await_answer(cluster: &Cluster, stage: &StageName, endorsed:
     loop {
         let stored = cluster.store.get(&Key::of(requested)).await.ok()??;
         let stage = cluster.policies().stage(stage).await.ok()?;
-        let answer = Answer { state: RollbackState::of(&stored, &stage)?, in_git: in_git(&*stage)? };
+        let ready = stage.status.as_ref().and_then(|status| condition(&status.conditions, READY));
+        let has_started = !needs_person && stage.spec.vector == stored.spec.vector;
+        let delay = ready.filter(|ready| has_started && ready.observed_generation == stage.metadata.generation);
+        let answer = Answer {
+            state: RollbackState::of(&stored, &stage)?,
+            in_git: in_git(&*stage)?,
+            delay: delay.map(|ready| ready.message.clone()),
+        };
         if answer.state != RollbackState::Waiting || needs_person || deadline <= Instant::now() {
             return Some(answer);
         }
@@ -52,7 +83,7 @@ impl Answer {
             RollbackState::Committed => return vec!["  the rollback is committed to git".into()],
             RollbackState::Ended(why) => return vec![format!("  the rollback has ended without effect: {why}")],
             RollbackState::Proposed(link) => vec![not_yet, format!("the rollback waits for the merge of {link}")],
-            RollbackState::Waiting => vec![not_yet],
+            RollbackState::Waiting => [not_yet].into_iter().chain(self.delay.clone()).collect(),
         };
         lines.extend(way_on(&endorsed.promotion, &endorsed.closed));
         lines.into_iter().map(|line| format!("  {line}")).collect()

@@ -3,9 +3,9 @@
 use clap::Args;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
-use konfidence_sdk::project::versions::internal::{LandscapeStage, in_git, is_read_only};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, is_on_its_way, is_read_only};
 use konfidence_sdk::project::{Endorsed, Request};
-use konfidence_sdk::promotion::RollbackRequest;
+use konfidence_sdk::promotion::{Refusal, RollbackRequest};
 use konfidence_sdk::store::Key;
 use konfidence_types::delivery::condition_type::RETURNED;
 use konfidence_types::deployer::DeployerReason::ReturnFailed;
@@ -80,7 +80,7 @@ impl Rollback {
         let mut endorsed = self.request(&cluster, &stage, self.from.as_deref()).await?;
         let mut answer = git::rollback::await_answer(&cluster, &stage, &endorsed).await;
         // The pull request of the Stage's vector was merged just before, so that is the vector which has to go (V75).
-        let was_on_its_way = in_git(&*before).is_some_and(|present| present != before.spec.vector);
+        let was_on_its_way = is_on_its_way(&before);
         if self.to.is_none() && was_on_its_way && answer.as_ref().is_some_and(|it| it.has_missed(&before.spec.vector)) {
             complain(format!("git has just got {}, so that is the version which is rolled back", before.spec.vector));
             endorsed = self.request(&cluster, &stage, None).await?;
@@ -143,7 +143,13 @@ impl Rollback {
         if cluster.policies().stage(&stage).await.is_ok_and(|stored| is_read_only(&stored)) {
             return Ok((stage, String::new()));
         }
-        let to = cluster.promotions().rollback_target(&stage.project, &target, request).await?;
+        let find = async || cluster.promotions().rollback_target(&stage.project, &target, request).await;
+        let to = match find().await {
+            Err(Refusal::CannotRollBack { .. }) if git::rollback::has_just_merged(cluster, &stage).await => {
+                find().await?
+            }
+            found => found?,
+        };
         Ok((stage, to))
     }
 

@@ -15,14 +15,15 @@ fn deployed_at(release: &Release, all: &[Release]) -> Option<Timestamp> {
 }
 
 fn is_rolled_back(releases: &[Release], index: usize) -> bool {
-    // The pull request of an app's next vector may be open when its present one is rolled back (V35).
+    // The pull request of an app's next vector may be open when its present one is rolled back (V35). A rollback through git
+    // may itself wait in one, or be cancelled there (V75).
     let is_unmerged = |it: &Release| {
-        it.vector.starts_with(VERSIONS) && it.served_at.is_none() && it.failed_at.is_none() && !it.rollback
+        it.vector.starts_with(VERSIONS) && it.served_at.is_none() && (it.failed_at.is_none() || it.rollback)
     };
     let own = &releases[index];
     let next = releases[..index].iter().rfind(|later| !is_unmerged(later)).filter(|next| next.rollback);
     let has_left = |rollback: &Release| !rollback.previous.is_empty() && rollback.previous != own.vector;
-    match index.checked_sub(1).filter(|next| releases[*next].rollback) {
+    match index.checked_sub(1).filter(|next| releases[*next].rollback && !is_unmerged(&releases[*next])) {
         Some(next) => !is_unmerged(own) || !has_left(&releases[next]),
         None => next.is_some_and(|rollback| rollback.previous == own.vector),
     }

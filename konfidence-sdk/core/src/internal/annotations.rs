@@ -12,7 +12,8 @@ const KNOWN: &str = "aborted accepted activated active-checks adoptable-by adopt
     promoted-by promotions provenance reason recalled record-tags refresh released remove-from requested-by \
     require-source-active require-source-rollout requires-approval resume resume-with retries returned rollback \
     rolled-back rollout route-written-at served services source-active source-version taken-back test unproven vector \
-    vector-ref verified written adoption git-app in-git offer passed versions held known-withdrawals version-history";
+    vector-ref verified written adoption git-app in-git offer passed versions held known-withdrawals version-history \
+    overtaken-allowance rollback-from rollback-requested rollback-started";
 
 /// Maximum number of warnings for one object.
 const MAX_WARNINGS: usize = 3;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
+use konfidence_sdk_core::internal::eligibility::{Effect, Objection};
 use konfidence_sdk_core::internal::marks::configuration::Comparison;
 use konfidence_sdk_core::internal::marks::holds::{HELD, Hold};
 use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger};
@@ -32,15 +33,16 @@ use crate::{Action, GitReleases, fields};
 pub(super) fn write(
     view: &View,
     watch: Option<&Watch>,
-    hold: Option<&Hold>,
+    (hold, objections): (Option<&Hold>, &[Objection]),
     answer: Option<&Answer>,
     now: Timestamp,
 ) -> (Option<Step<GitReleases>>, bool) {
     let stage = &*view.stage;
     let stored = Ledger::of(stage);
+    let awaits_rollback = objections.iter().any(|objection| objection.effect == Effect::WaitsForRollback);
     let configuration = configuration(view, &stored, answer, now);
     let ledger = updated(view, &view.record, watch, now)
-        .map(|ledger| Ledger { configuration, ..ledger })
+        .map(|ledger| Ledger { configuration, awaits_rollback, ..ledger })
         .filter(|ledger| *ledger != stored);
     let history =
         eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));

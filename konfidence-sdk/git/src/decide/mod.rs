@@ -135,7 +135,7 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
             Some(_) if answer.is_none() => view.stage.value(&HELD),
             candidate => candidate.and_then(|candidate| eligibility::hold(view, &candidate, &objections)),
         };
-        let (note, is_urgent) = ledger::write(view, watch.as_ref(), hold.as_ref(), answer, now);
+        let (note, is_urgent) = ledger::write(view, watch.as_ref(), (hold.as_ref(), &objections), answer, now);
         if !is_urgent {
             // A vector's report may activate it, after which it no longer shows what it has replaced.
             plan.steps.extend(form.last_steps(view, now));

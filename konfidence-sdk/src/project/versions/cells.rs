@@ -216,7 +216,7 @@ fn uncommitted(landscape_stage: &LandscapeStage, version: String) -> Next {
     let progress = match Abort::of(stage, &stage.spec.vector) {
         Some(abort) if abort.by.is_empty() && has_failed(&abort.vector) => State::Failed,
         Some(_) => State::Aborted,
-        None if Hold::of(stage).is_some() => State::Held,
+        None if Hold::of(stage).is_some() || landscape_stage.ledger.awaits_rollback => State::Held,
         None if request.is_some() => State::WaitsForMerge,
         None if reported(stage, STALLED).is_some() => State::Held,
         None => State::Deploying,

@@ -37,7 +37,7 @@ use crate::store::{Key, Query, StoreError};
 
 /// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
 pub mod internal {
-    pub use konfidence_sdk_core::internal::marks::rollbacks::in_git;
+    pub use konfidence_sdk_core::internal::marks::rollbacks::{in_git, is_on_its_way};
     pub use konfidence_sdk_core::internal::versions::{abbreviated, tag};
 
     pub use super::candidates::{reviews_of, with_version};

@@ -1,6 +1,7 @@
 //! What people are told about a rollback that git has yet to get, or that has ended without effect (V78).
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::holds::promoted_by;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git};
@@ -89,7 +90,7 @@ pub(super) fn note(
         let text = format!("the rollback to {to} that {author} has asked for has ended without effect");
         // The Stage's own conditions have the reason of an abort.
         let text = if Abort::of(stage, to).is_some() {
-            format!("{text}, so {present} stays")
+            format!("{text}, so {present} stays; to ask for it again, repeat the rollback")
         } else {
             format!("{text}: {why}")
         };
@@ -119,8 +120,14 @@ fn has_just_missed(promotion: &VectorPromotion, stage: &Stage, now: Timestamp) -
     };
     let ledger = Ledger::of(stage);
     let left_at = ledger.entry(&promotion.spec.vector).and_then(|entry| entry.active).map(|(_, until)| until);
+    // Once an ordinary release has followed a rollback that was cancelled, nothing is left to say about that.
+    let is_news = match Phase::of_promotion(promotion) {
+        Phase::Rejected => false,
+        Phase::Succeeded => stage.has(&ADOPTED) || promoted_by(stage) == Key::of(promotion).to_string(),
+        _ => true,
+    };
     now.duration_since(asked.0) < REMEMBERED
-        && Phase::of_promotion(promotion) != Phase::Rejected
+        && is_news
         && ledger.entries.iter().take(2).any(|entry| entry.vector == from)
         && !is_rolled_back(stage, &from)
         && left_at.is_none_or(|left_at| left_at <= asked.0)

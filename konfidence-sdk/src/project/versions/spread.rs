@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_core::indexes::{CONFIGS_BY_TARGET, PROMOTIONS_BY_TARGET};
-use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git};
-use konfidence_sdk_core::internal::marks::{Abort, Marked, ROLLBACK};
+use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, is_on_its_way};
+use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
+use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_sdk_core::internal::versions::{committed_changes, tag};
 use konfidence_types::{VectorPromotion, VectorPromotionConfig};
@@ -12,7 +13,7 @@ use kube::ResourceExt;
 
 use super::{LandscapeStage, Versions, unless_forbidden};
 use crate::project::entry::Entry;
-use crate::promotion::Phase;
+use crate::promotion::{Overrule, Phase};
 use crate::store::{Query, StoreError};
 
 /// A Stage of the same app, with the Landscape that it follows and the promotions that wait for it.
@@ -30,6 +31,8 @@ fn follows(all: &BTreeMap<String, Other>, later: &str, earlier: &str) -> bool {
 
 impl Entry<'_> {
     /// Returns a warning for each stage that the rollback `promotion` does not protect, with the command that does.
+    ///
+    /// The first one is about a newer version of the source, if the rollback holds that back too.
     pub(in crate::project) async fn others_with_bad_version(
         &self,
         promotion: &VectorPromotion,
@@ -39,7 +42,10 @@ impl Entry<'_> {
         let all = self.stages_of(&target.name).await?;
         let versions = |vector: &str| all.values().find_map(|other| other.stage.ledger.versions(vector));
         let Some((kept, left)) = versions(&promotion.spec.vector).zip(versions(&from)) else { return Ok(Vec::new()) };
-        let changes = committed_changes(&kept, &left);
+        let mut changes = committed_changes(&kept, &left);
+        // An image that the bad release has only taken back is what the other stages have had all along.
+        let history = all.get(&target.landscape).map(|own| VersionHistory::of(&*own.stage.stage)).unwrap_or_default();
+        changes.retain(|it| it.from.as_ref().and_then(|kept| history.entry(&it.component, kept)?.departure).is_none());
         let bad_version_in = |versions: Option<Versions>| {
             let versions = versions?;
             changes.iter().find_map(|change| {
@@ -48,6 +54,16 @@ impl Entry<'_> {
             })
         };
         let mut warnings = Vec::new();
+        let held = Overrule::of(promotion).map(|overrule| overrule.vector).filter(|held| *held != from);
+        if let Some((held, own)) = held.zip(all.get(&target.landscape)) {
+            let flow = own.stage.app().map_or(promotion.spec.vector_promotion_config_name.clone(), |app| {
+                format!("{app} --to {}", target.landscape)
+            });
+            warnings.push(format!(
+                "the source has {held} already, which may have the same fault, so that is not promoted here either; if it is \
+                 the fix, let it follow the rollback with `konfidence release {flow} -n {project}`"
+            ));
+        }
         for (name, other) in all.iter().filter(|(name, _)| **name != target.landscape) {
             let stage = &*other.stage.stage;
             // The version has come from the stages before this one, so of course they have it.
@@ -68,14 +84,12 @@ impl Entry<'_> {
             if follows(&all, name, &target.landscape) {
                 continue;
             }
-            let is_on_its_way = in_git(stage).is_some_and(|present| present != stage.spec.vector)
-                && Abort::of(stage, &stage.spec.vector).is_none();
-            let started = is_on_its_way.then(|| (&stage.spec.vector, format!("abort {subject}")));
+            let started = is_on_its_way(stage).then(|| (&stage.spec.vector, format!("abort {subject}")));
             let waiting = other.waiting.iter().map(|it| (&it.spec.vector, format!("reject {}", it.name_any())));
             warnings.extend(started.into_iter().chain(waiting).filter_map(|(vector, command)| {
                 let bad = bad_version_in(versions(vector))?;
                 Some(format!(
-                    "{name} will still get {bad}; stop that with `konfidence {command} -m REASON -n {project}`"
+                    "{name} will still get {bad} once its approvals and gates allow that; stop that with `konfidence {command} -m REASON -n {project}`"
                 ))
             }));
         }

@@ -85,6 +85,27 @@ fn v75_only_a_rollback_that_arrives_marks_a_version() {
 }
 
 #[test]
+fn v75_a_refusal_beside_a_pull_request_names_the_merge() {
+    let world = story("prod waits for a merge", &[], "1.0.0", "");
+    let refusal = ready(world.project().roll_back("prod", "cart", None, &Request::by("anna").comment("slow")));
+    assert!(refusal.is_err_and(|why| why.to_string().contains("has just been merged, repeat the command")));
+}
+
+#[test]
+fn v45_a_force_push_that_undoes_a_rollback_gets_a_warning() {
+    story("prod has two releases", &[RollBack, ForcePush], "1.2.0", "someone has committed cart 1.2.0 again");
+}
+
+#[test]
+fn v78_a_rollback_names_the_newer_version_that_it_holds() {
+    let world = story("a release waits for a merge", &[], "1.1.0", "");
+    warns(
+        &world.ask(None),
+        &["the source has git//versions:cart=1.2.0", "`konfidence release cart --to prod -n shop`"],
+    );
+}
+
+#[test]
 fn v75_the_annotation_alone_lifts_no_hold() {
     let world = story("prod waits for a merge", &[CrashStaging], "1.0.0", "is failing in staging");
     for promotion in world.collection("VectorPromotion").unwrap().list(None).items {
@@ -131,7 +152,8 @@ fn v75_a_rollback_that_git_overtakes_says_so() {
 #[test]
 fn v76_a_version_goes_on_if_its_rollback_is_cancelled() {
     let start = "every stage has pull requests";
-    story(start, &[RollBackStaging, Open], "1.0.0", "a rollback of cart 1.1.0 is waiting in staging");
+    story(start, &[RollBackStaging, Open], "1.0.0", "a rollback of cart 1.1.0 is waiting in staging")
+        .tells(&["1.1.0 held"]);
     story(start, &[RollBackStaging, Open, Merge], "1.0.0", "1.1.0 | 1.0.0 | 1.0.0");
 
     let world = story(start, &[RollBackStaging, Open], "1.0.0", "");

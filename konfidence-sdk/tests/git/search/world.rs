@@ -15,10 +15,11 @@ use konfidence_sdk::policy::Policies;
 use konfidence_sdk::project::Project;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::engine::{self, Collection, Engine, Options};
-use konfidence_sdk::store::{MemoryStore, Namespace};
+use konfidence_sdk::store::{MemoryStore, Namespace, ObjectStore, Query};
 use konfidence_sdk::types::delivery::{DeploymentTarget, StageVersion, VectorActivation, VectorDeployment};
 use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use konfidence_sdk_core::internal::annotations::unknown_annotations;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -160,6 +161,14 @@ impl World {
         verdict
     }
 
+    /// Requires that `status` warns of no annotation that the controllers or the commands have written.
+    fn require_known_annotations(&self) -> Result<(), String> {
+        let stages = ready(self.store.list(&Query::<Stage>::all())).unwrap().items;
+        let promotions = ready(self.store.list(&Query::<VectorPromotion>::all())).unwrap().items;
+        let of_promotions = promotions.iter().flat_map(|promotion| unknown_annotations(&**promotion));
+        stages.iter().flat_map(|stage| unknown_annotations(&**stage)).chain(of_promotions).next().map_or(Ok(()), Err)
+    }
+
     /// Returns what changes whenever a controller does anything.
     fn progress(&self) -> (u64, String, usize) {
         (self.store.engine().revision(), self.host.main(), self.host.open_pull_requests())
@@ -212,6 +221,7 @@ impl Running<'_> {
                 return Err("the controllers keep writing".into());
             }
         }
+        world.require_known_annotations()?;
         let mut facts = world.facts();
         if facts.is_paused || world.host.state().is_down {
             return Ok(());

@@ -38,6 +38,9 @@ pub struct Ledger {
     /// The pull request that has stayed open although the Stage asks for a newer vector (V35).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overtaken: Option<Overtaken>,
+    /// Whether the vector that the Stage asks for waits for a rollback, here or in an earlier stage (V76).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_rollback: bool,
     /// The versions of the assembled vectors among the entries, and of the one that the Stage asks for.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub assembled: BTreeMap<String, Versions>,

@@ -46,6 +46,14 @@ pub fn in_git(stage: &impl Resource) -> Option<String> {
     })
 }
 
+/// Returns whether `stage` asks for a release that git has yet to get, and that is neither aborted nor a rollback.
+pub fn is_on_its_way(stage: &Stage) -> bool {
+    let wanted = &stage.spec.vector;
+    in_git(stage).is_some_and(|present| present != *wanted)
+        && Abort::of(stage, wanted).is_none()
+        && !stage.has(&ROLLBACK_STARTED)
+}
+
 /// Returns whether `promotion` is a rollback of `stage`, which has `activated` these vectors.
 ///
 /// Whoever creates a promotion can annotate it as a rollback, so the Stage has to have run its vector.

@@ -12,7 +12,7 @@ use super::version::split_vector;
 use crate::condition::foreign;
 use crate::internal::list;
 use crate::internal::marks::apps::IN_GIT;
-use crate::internal::marks::rollbacks::{has_reverted, in_git};
+use crate::internal::marks::rollbacks::{has_reverted, in_git, is_on_its_way};
 use crate::internal::marks::{Abort, Marked, has_application};
 use crate::internal::vector_version::is_called;
 use crate::internal::way_back::{Earlier, Flaw, way_back};
@@ -129,7 +129,13 @@ impl Past<'_> {
 
     fn nothing_good(&self, earlier: &[Earlier], failure: Option<&String>) -> String {
         let taken_back = earlier.iter().find(|earlier| earlier.flaw == Some(Flaw::TakenBack));
+        let wanted = &self.stage.spec.vector;
         let remedy = match (failure, taken_back.filter(|_| in_git(self.stage).is_some())) {
+            _ if is_on_its_way(self.stage) => format!(
+                "git has {}, and not yet {wanted}; if the pull request of that has just been merged, repeat the command in \
+                 a few seconds",
+                self.left()
+            ),
             (Some(failure), _) => failure.clone(),
             (None, Some(Earlier { vector, .. })) => {
                 format!(

@@ -117,6 +117,13 @@ impl Form for App {
 
     /// With many apps, a link on each would hide the remarks that matter, so this is only a warning.
     fn remark(&self, view: &View, release: &Release) -> Option<String> {
+        // A force-push that removes a rollback looks like this too.
+        if release.is_adopted && view.history().has_taken_again(&Versions::in_name(&release.vector)?) {
+            return Some(format!(
+                "warning: someone has committed {} again, although this stage had gone back from it",
+                release.vector
+            ));
+        }
         let source = view.earlier_stages().next()?;
         is_withdrawn(source.stage.as_deref()?, &release.vector)
             .then(|| format!("warning: the source stage {} has reverted {}", source.name, release.vector))

@@ -135,10 +135,16 @@ fn v35_a_rollback_leaves_what_git_has_and_not_the_open_request() {
     fleet.release("dev/cart", "3-ok");
     fleet.roll_back("prod/cart").unwrap();
     fleet.wait(20);
-    let histories = block_on(fleet.store.list(&Query::<StageHistory>::all())).unwrap().items;
-    let releases =
-        histories.iter().map(|history| &history.spec.releases).find(|releases| releases[0].rollback).unwrap();
-    assert_eq!([1, 2].map(|index| konfidence_sdk::history::outcome(releases, index)), ["Promoted", "RolledBack"]);
+    let outcomes = |fleet: &Fleet| {
+        let histories = block_on(fleet.store.list(&Query::<StageHistory>::all())).unwrap().items;
+        let mut all = histories.iter().map(|history| &history.spec.releases);
+        let releases = all.find(|releases| releases[0].rollback).unwrap();
+        [1, 2].map(|index| konfidence_sdk::history::outcome(releases, index))
+    };
+    assert_eq!(outcomes(&fleet), ["Promoted", "Served"]);
+    fleet.host.squash(&fleet.host.open_request().unwrap(), "prod/cart");
+    fleet.wait(40);
+    assert_eq!(outcomes(&fleet), ["Promoted", "RolledBack"]);
 }
 
 #[test]

@@ -181,6 +181,15 @@ impl VersionHistory {
         whole.map_or_else(|| self.has_withdrawn_one_of(versions), Entry::is_withdrawn)
     }
 
+    /// Returns whether the stage has one of `versions` again after it had withdrawn that.
+    pub fn has_taken_again(&self, versions: &Versions) -> bool {
+        versions.iter().any(|(component, version)| {
+            let [present, before, ..] = self.entries(component) else { return false };
+            let is_disputed = |entry: &Entry| entry.departure == Some(Departure::WithdrawnBefore);
+            present.version == version && is_disputed(present) && !before.is_withdrawn()
+        })
+    }
+
     fn has_withdrawn_one_of(&self, versions: &Versions) -> bool {
         versions.iter().filter_map(|(component, version)| self.entry(component, version)).any(Entry::is_withdrawn)
     }
