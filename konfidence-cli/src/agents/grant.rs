@@ -270,6 +270,7 @@ fn objects(project: &str, may_refresh: bool) -> [Value; 4] {
         {"apiGroups": ["helm.toolkit.fluxcd.io"], "resources": ["helmreleases"], "verbs": refresh},
         {"apiGroups": ["kustomize.toolkit.fluxcd.io"], "resources": ["kustomizations"], "verbs": read},
         {"apiGroups": ["source.toolkit.fluxcd.io"], "resources": ["gitrepositories"], "verbs": read},
+        {"apiGroups": ["source.extensions.fluxcd.io"], "resources": ["artifactgenerators"], "verbs": ["list"]},
     ]);
     let role = format!("{ACCOUNT_NAMESPACE}-{project}");
     let rbac = "rbac.authorization.k8s.io/v1";

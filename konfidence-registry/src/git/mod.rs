@@ -209,6 +209,7 @@ impl Git for GitProgram {
         match self.try_merge(remote, request, RequiredChecks::All).await? {
             MergeOutcome::Merged => Ok(()),
             MergeOutcome::Checking(text) => Err(GitError::Refused(text)),
+            MergeOutcome::Busy => Err(GitError::Refused("the host is busy with the branch; try again".into())),
             _ => Err(GitError::Refused("it is behind its branch; update it".into())),
         }
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::executor::block_on;
 use konfidence_sdk::git::{
-    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, MemoryGit, PullRequest, PullRequestState,
-    Remote,
+    Commit, FileHistory, Files, Git, GitError, HistoryRequest, LoggedCommit, MemoryGit, MergeOutcome, PullRequest,
+    PullRequestState, Remote, RequiredChecks,
 };
 
 pub(crate) const URL: &str = "https://git.example/deploy";
@@ -35,6 +35,8 @@ pub(crate) struct State {
     pub(crate) gates: Vec<(String, bool)>,
     pub(crate) refuses_statuses: bool,
     pub(crate) refuses_merges: bool,
+    /// For so many merges, the host is busy with another.
+    pub(crate) busy_merges: usize,
     pub(crate) has_drafts: bool,
     pub(crate) cancellations: usize,
     pub(crate) comments: usize,
@@ -154,6 +156,18 @@ impl Git for Host {
         // The executor of the caller cannot be entered again.
         std::thread::scope(|scope| _ = scope.spawn(|| self.merge()));
         Ok(())
+    }
+    async fn try_merge(
+        &self,
+        remote: &Remote,
+        request: &PullRequest,
+        _: RequiredChecks,
+    ) -> Result<MergeOutcome, GitError> {
+        if self.state().busy_merges > 0 {
+            self.state().busy_merges -= 1;
+            return Ok(MergeOutcome::Busy);
+        }
+        self.auto_merge(remote, request).await.map(|()| MergeOutcome::Merged)
     }
     async fn cancel_auto_merge(&self, _: &Remote, _: &PullRequest) -> Result<(), GitError> {
         self.state().cancellations += 1;

@@ -33,6 +33,7 @@ fn awaiting_review() -> World {
     let world = World::new(&json!({"pullRequest": true, "autoMerge": true}));
     world.host.state().refuses_merges = true;
     world.promote("v2");
+    world.run(30);
     world.expect("v1", "v1", "a review is missing");
     world.host.state().refuses_merges = false;
     world
@@ -51,8 +52,54 @@ fn v24_only_our_own_head_is_merged_and_each_head_has_a_status() {
         let branch = world.host.state().last_branch.clone();
         let head = world.host.git.commit(&branch, file, text);
         world.run(20);
+        world.run(30);
         world.expect(in_git, "v1", says);
         assert_eq!(world.host.state().gates.last(), Some(&(head, status)));
+    }
+}
+
+#[test]
+fn v51_the_checks_of_each_head_get_thirty_seconds_to_start() {
+    let world = World::new(&json!({"pullRequest": true, "autoMerge": true}));
+    world.promote("v2");
+    world.run(29);
+    world.expect("v1", "v1", "30 seconds to start");
+    let branch = world.host.state().last_branch.clone();
+    world.host.git.commit(&branch, FILE, "tag: v2");
+    for (seconds, in_git) in [(1, "v1"), (29, "v1"), (1, "v2")] {
+        world.run(seconds);
+        assert_eq!(world.tag(), in_git);
+    }
+    world.abort();
+    assert_eq!(world.tag(), "v1", "a revert does not wait");
+}
+
+#[test]
+fn v51_a_busy_host_is_asked_again_within_seconds() {
+    let world = awaiting_review();
+    world.host.state().busy_merges = 2;
+    let (controller, _) = world.controllers();
+    let mut runner = Runner::new(&controller, world.store.clone());
+    for in_git in ["v1", "v1", "v2"] {
+        futures::executor::block_on(runner.run_until_idle()).unwrap();
+        assert_eq!(world.tag(), in_git);
+        world.clock.advance(jiff::SignedDuration::from_secs(3));
+    }
+}
+
+#[test]
+fn v12_a_pull_request_that_is_reopened_is_not_green() {
+    for is_closed_by_person in [true, false] {
+        let world = World::new(&json!({"pullRequest": true}));
+        world.promote("v2");
+        let head = world.host.open_request().unwrap().head;
+        if is_closed_by_person {
+            _ = world.host.decline()
+        } else {
+            world.abort()
+        }
+        world.run(20);
+        assert_eq!(world.host.state().gates.last(), Some(&(head, false)));
     }
 }
 
@@ -116,6 +163,7 @@ fn v11_a_retry_right_after_the_abort_opens_a_new_pull_request() {
     let releases = world.controllers().0.with_events(QuickRetry(world.store.clone(), Once::new()));
     futures::executor::block_on(Runner::new(&releases, world.store.clone()).run_until_idle()).unwrap();
     world.run(20);
+    world.run(30);
     world.expect("v2", "v1", "pulls/2");
 }
 

@@ -170,12 +170,19 @@ fn v15_one_of_two_helm_releases_does_not_confirm_the_other() {
 
 #[test]
 fn v13_a_hydrator_reports_the_commit_that_it_has_rendered() {
-    let failed = json!({"phase": "Failed", "message": "no such chart"});
+    let failed = |message: &str| json!({"phase": "Failed", "message": format!("Failed to hydrate: {message}")});
+    let of_app = |name: &str| failed(&format!("failed to get repo objects for app \"shop/{name}\": no such chart"));
+    let in_folder = |name: &str| failed(&format!("`kustomize build <path to cached source>/{name}` failed"));
     // Whether it has rendered our commit, its present operation, the image that runs, and the outcome as in the first table.
     for (has_rendered, operation, image, in_git, active, text) in [
         (true, json!({}), "web:v2", "v2", "v2", ""),
         (false, json!({}), "web:v1", "v2", "v1", "has not fetched"),
-        (false, failed, "web:v1", "v1", "v1", "cannot hydrate Application shop/dev: no such chart"),
+        (false, of_app("dev"), "web:v1", "v1", "v1", "cannot hydrate Application shop/dev: Failed to hydrate"),
+        (false, in_folder("dev"), "web:v1", "v1", "v1", "cannot hydrate"),
+        (false, of_app("dev-2"), "web:v1", "v2", "v1", "shop/dev-2"),
+        (false, in_folder("dev-2"), "web:v1", "v2", "v1", "/dev-2"),
+        (false, failed("cannot hydrate because application shop/pay has an error"), "web:v1", "v2", "v1", "shop/pay"),
+        (false, failed("failed to commit hydrated manifests"), "web:v1", "v2", "v1", "failed to commit"),
     ] {
         let world = World::new(&json!({}));
         let hydrator = json!({
@@ -229,4 +236,68 @@ fn v13_a_kustomization_may_read_another_repositorys_main() {
     );
     apply("v2");
     assert_eq!(world.active(), "v2");
+}
+
+/// Returns a world whose field has this path and this form, with `v1` in git. `text` is its file.
+fn with_chart(observe: &str, (path, value): (&str, &str), text: &str) -> World {
+    let field = json!({"component": "web", "file": FILE, "path": path, "value": value});
+    let world = World::without_stage(&json!({"observe": [observe], "fields": [field]}));
+    world.host.git.commit("main", FILE, text);
+    world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
+    world
+}
+
+#[test]
+fn v79_a_parents_sync_confirms_no_chart() {
+    let in_object = ("spec.version", "spec: {version: v1}");
+    let listed = ("dependencies[name=web].version", "dependencies: [{name: web, version: v1}]");
+    for ((path, text), kinds, is_confirmed) in [
+        (in_object, "ConfigMap", true),
+        (in_object, "ApplicationSet", false),
+        (in_object, "ResourceSet", false),
+        (in_object, "HelmRelease", false),
+        (in_object, "Application", false),
+        (in_object, "Deployment ApplicationSet", false),
+        (listed, "Deployment ApplicationSet", true),
+        (listed, "ApplicationSet", false),
+    ] {
+        let world = with_chart("Application/shop/dev", (path, "{version}"), text);
+        world.create::<Application>(&json!({"source": {"repoURL": URL, "path": "dev"}}));
+        let resources: Value = kinds.split(' ').map(|kind| json!({"group": "apps", "kind": kind})).collect();
+        world.sync(&json!({"resources": resources, "summary": null}));
+        world.run(900);
+        let conditions = world.conditions();
+        assert_eq!(world.active() == "v1", is_confirmed, "{path} {kinds}: {conditions}");
+        assert_eq!(conditions.contains("run `konfidence setup` again"), !is_confirmed, "{conditions}");
+    }
+}
+
+#[test]
+fn v79_a_kustomization_confirms_a_base_only_with_its_health() {
+    // What it has applied, whether it waits for that, whether it runs in another cluster, and the verdict.
+    for (kind, waits, is_remote, is_confirmed) in [
+        ("ConfigMap", false, false, true),
+        ("ConfigMap", false, true, false),
+        ("ConfigMap", true, true, true),
+        ("HelmRelease", false, false, false),
+        ("HelmRelease", true, false, true),
+        ("ResourceSet", true, false, false),
+    ] {
+        let world =
+            with_chart("Kustomization/shop/dev", ("resources", "base?ref={version}"), "resources: ['base?ref=v1']");
+        let revision = format!("main@sha1:{}", world.host.git.commit("main", "other", ""));
+        let spec =
+            json!({"sourceRef": {"kind": "GitRepository"}, "wait": waits, "kubeConfig": is_remote.then(|| json!({}))});
+        let status = json!({
+            "lastAttemptedRevision": revision, "lastAppliedRevision": revision,
+            "conditions": [{"type": "Ready", "status": "True", "observedGeneration": 1}],
+            "inventory": {"entries": [{"id": format!("shop_web_group_{kind}")}]},
+        });
+        world.put::<Kustomization>(
+            json!({"metadata": {"namespace": "shop", "name": "dev"}, "spec": spec, "status": status}),
+        );
+        world.run(1);
+        world.run(900);
+        assert_eq!(world.active() == "v1", is_confirmed, "{kind} {waits} {is_remote}: {}", world.conditions());
+    }
 }

@@ -3,9 +3,11 @@
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk::git::project::Project;
 use konfidence_sdk::git::project::internal::{AUTO_JOIN, HostFinding, examine_host};
+use konfidence_sdk::git::project::{Project, why_unconfirmable};
+use konfidence_types::Stage;
 use konfidence_types::git::GitTarget;
+use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
 use super::installation::Installation;
@@ -19,14 +21,26 @@ pub(super) async fn findings(file: &Path, arguments: &ClusterArgs) -> Result<Opt
     if let Some(apps) = git::apps::in_file(file)? {
         let cluster = git::apps::connect(arguments, &apps).await?;
         let stages: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-        let of_files = git::apps::examine(&cluster, &apps).await?;
+        let mut of_files = git::apps::examine(&cluster, &apps).await?;
+        for stage in &apps.environments {
+            of_files.extend(unconfirmable(&cluster, &stage.name, &stage.namespace).await?);
+        }
         return with_host_and_controllers(&cluster, &apps.project, &stages, of_files).await.map(Some);
     }
     let Some(project) = git::project_in(file)? else { return Ok(None) };
     let cluster = arguments.connect().await?;
     let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-    let of_files = git::examine(&cluster, &project).await?;
+    let mut of_files = git::examine(&cluster, &project).await?;
+    for stage in &project.stages {
+        of_files.extend(unconfirmable(&cluster, &stage.name, &project.namespace_of(stage)).await?);
+    }
     with_host_and_controllers(&cluster, &project, &stages, of_files).await.map(Some)
+}
+
+/// Returns an error for each Stage whose releases need an approval in the next stage, because nothing can confirm them.
+async fn unconfirmable(cluster: &Cluster, name: &str, namespace: &str) -> Result<Vec<Result<String, String>>, Failure> {
+    let stages = Api::<Stage>::namespaced(cluster.client.clone(), namespace).list(&ListParams::default()).await?;
+    Ok(stages.iter().filter_map(why_unconfirmable).map(|why| Err(format!("stage {name}: {why}"))).collect())
 }
 
 async fn with_host_and_controllers(

@@ -46,6 +46,19 @@ impl WatchedClusters {
     pub fn connect(&self, own: Client) {
         self.own.get_or_init(|| own);
     }
+
+    /// Lists a kind in all namespaces. One that the cluster does not serve has no objects.
+    async fn list(&self, kubeconfig: Option<&str>, kind: &GroupVersionKind) -> Result<Vec<Value>, String> {
+        let client =
+            client_for(self.own.get(), kubeconfig).await.map_err(|error| format!("it {}", describe(&error)))?;
+        let api = Api::<DynamicObject>::all_with(client, &ApiResource::from_gvk(kind));
+        match timeout(TIMEOUT, api.list(&ListParams::default())).await.map_err(|_| "timed out")? {
+            Ok(listed) => Ok(listed.iter().map(|object| json!(object)).collect()),
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(Vec::new()),
+            Err(kube::Error::Api(status)) => Err(format!("HTTP status {}", status.code)),
+            Err(error) => Err(format!("it {}", describe(&kubeconfig::unreachable(&error)))),
+        }
+    }
 }
 
 #[async_trait]
@@ -64,15 +77,12 @@ impl Clusters for WatchedClusters {
     }
 
     async fn git_repositories(&self, kubeconfig: Option<&str>) -> Result<Vec<Value>, String> {
-        let client =
-            client_for(self.own.get(), kubeconfig).await.map_err(|error| format!("it {}", describe(&error)))?;
-        let kind = ApiResource::from_gvk(&GroupVersionKind::gvk("source.toolkit.fluxcd.io", "v1", "GitRepository"));
-        let api = Api::<DynamicObject>::all_with(client, &kind);
-        match timeout(TIMEOUT, api.list(&ListParams::default())).await.map_err(|_| "timed out")? {
-            Ok(listed) => Ok(listed.iter().map(|repository| json!(repository)).collect()),
-            Err(kube::Error::Api(status)) => Err(format!("HTTP status {}", status.code)),
-            Err(error) => Err(format!("it {}", describe(&kubeconfig::unreachable(&error)))),
-        }
+        self.list(kubeconfig, &GroupVersionKind::gvk("source.toolkit.fluxcd.io", "v1", "GitRepository")).await
+    }
+
+    async fn artifact_generators(&self, kubeconfig: Option<&str>) -> Result<Vec<Value>, String> {
+        let kind = GroupVersionKind::gvk("source.extensions.fluxcd.io", "v1beta1", "ArtifactGenerator");
+        self.list(kubeconfig, &kind).await
     }
 
     async fn nudge(&self, kubeconfig: &str, kind: &ApiResource, patch: &Value) {

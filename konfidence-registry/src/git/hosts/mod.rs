@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `session`, `limits` | how a request is sent, and when none is |
 //! | `pull_requests` | finding, opening and closing them |
+//! | `readiness` | whether the host would merge one now |
 //! | `merging` | their merge, and the update of one that is behind |
 //! | `statuses` | the commit status `konfidence/gates` |
 //! | `rules` | the branch's protection and the token's permissions |
@@ -11,6 +12,7 @@
 mod limits;
 mod merging;
 mod pull_requests;
+mod readiness;
 mod rules;
 mod session;
 mod statuses;
@@ -53,6 +55,15 @@ struct Failure {
     /// The host's own words.
     cause: String,
     error: GitError,
+}
+
+impl Failure {
+    /// Returns whether the host has refused a merge only because it has not caught up with the last one.
+    fn is_busy(&self) -> bool {
+        ["Base branch was modified", "Merge already in progress", "try again later"]
+            .iter()
+            .any(|it| self.cause.contains(it))
+    }
 }
 
 impl From<GitError> for Failure {

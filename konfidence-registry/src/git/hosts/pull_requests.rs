@@ -42,6 +42,11 @@ impl Host<'_> {
         *base == *self.remote.branch
     }
 
+    /// Returns the same, or whether `request` is in a stack of GitHub that leads there. The rules of our branch then apply to it.
+    fn ends_in_our_branch(&self, request: &Value) -> bool {
+        self.leads_to_our_branch(request) || request["stack"]["base"]["ref"] == *self.remote.branch
+    }
+
     /// Returns the branch from which `request` comes, unless that is in a fork. A fork can have a branch of any name.
     fn branch_of<'v>(&self, request: &'v Value) -> Option<&'v str> {
         let head = &request["head"];
@@ -83,7 +88,8 @@ impl Host<'_> {
     pub(in crate::git) async fn list(&self) -> Result<Vec<ListedPullRequest>, GitError> {
         let branch = encoded(&self.remote.branch);
         let query = match self.provider {
-            Provider::GitHub => format!("state=open&base={branch}&per_page=100"),
+            // The upper pull requests of a stack have another base.
+            Provider::GitHub => "state=open&per_page=100".into(),
             Provider::GitLab => format!("state=opened&target_branch={branch}&per_page=100"),
             Provider::Gitea => format!("state=open&base_branch={branch}&limit=50"),
         };
@@ -92,7 +98,7 @@ impl Host<'_> {
         for page in 1.. {
             let listed =
                 self.read(format!("{}?{query}&page={page}", self.pulls()), PullRequests, Urgency::Poll).await?;
-            for request in items(&listed).iter().filter(|request| self.leads_to_our_branch(request)) {
+            for request in items(&listed).iter().filter(|request| self.ends_in_our_branch(request)) {
                 all.push(ListedPullRequest::new(self.parse(request)?, self.branch_of(request).map(str::to_owned)));
             }
             count += items(&listed).len();
@@ -166,7 +172,7 @@ impl Host<'_> {
             found => found?,
         };
         let all = found.as_array().map_or(std::slice::from_ref(&found), Vec::as_slice);
-        let ours = all.iter().filter(|request| self.leads_to_our_branch(request));
+        let ours = all.iter().filter(|request| self.ends_in_our_branch(request));
         let merged = ours.filter_map(|it| self.parse(it).ok()).find(|it| it.state == PullRequestState::Merged);
         let Some(merged) = merged else { return Ok(None) };
         // GitHub's list does not say who has merged.

@@ -6,7 +6,7 @@ use reqwest::Method;
 use serde_json::Value;
 
 use super::Permission::{Administration, Contents, Metadata};
-use super::merging::{HAS_MERGE_QUEUE, HAS_NO_METHOD, merge_methods};
+use super::readiness::{HAS_MERGE_QUEUE, HAS_NO_METHOD, RESTRICTS_UPDATES, merge_methods};
 use super::session::{Request, Urgency};
 use super::statuses::CONTEXT;
 use super::{Failure, Host, Permission, Provider, encoded, items, text};
@@ -28,7 +28,42 @@ fn matches_context(pattern: &str) -> bool {
     })
 }
 
+/// Returns whether GitHub's `rules` or its `classic` protection require updates, and take back a review after each.
+pub(super) fn dismisses_reviews(rules: &[Value], classic: Option<&Value>) -> bool {
+    let classic = classic.unwrap_or(&Value::Null);
+    let settings = || rules.iter().map(|rule| &rule["parameters"]).chain([&classic["required_pull_request_reviews"]]);
+    let is_on = |name: &str| settings().any(|settings| settings[name] == true);
+    let is_strict =
+        is_on("strict_required_status_checks_policy") || classic["required_status_checks"]["strict"] == true;
+    let needs_review = settings().any(|settings| settings["required_approving_review_count"].as_u64() > Some(0))
+        || ["require_code_owner_review", "require_code_owner_reviews"].into_iter().any(is_on);
+    let dismisses = ["dismiss_stale_reviews_on_push", "dismiss_stale_reviews"].into_iter().any(is_on);
+    is_strict && ((needs_review && dismisses) || is_on("require_last_push_approval"))
+}
+
 impl Host<'_> {
+    /// Returns GitHub's classic protection of the branch, if it has one. Only an admin may read that.
+    pub(super) async fn classic(&self) -> Option<Value> {
+        self.read_below(&format!("branches/{}/protection", encoded(&self.remote.branch)), Administration).await.ok()
+    }
+
+    /// Returns how the token may bypass the ruleset of `rule`, in GitHub's words.
+    async fn bypass_of(&self, rule: &Value) -> Option<String> {
+        let id = rule["ruleset_id"].as_u64().unwrap_or_default();
+        let ruleset = self.read_below(&format!("rulesets/{id}"), Metadata).await.ok()?;
+        ruleset["current_user_can_bypass"].as_str().map(str::to_owned)
+    }
+
+    /// Returns whether one of `rules` lets only those merge who bypass it. It does not apply at all to a token that is exempt.
+    pub(super) async fn restricts_updates(&self, rules: &[Value]) -> bool {
+        for rule in rules.iter().filter(|rule| rule["type"] == "update") {
+            if self.bypass_of(rule).await.as_deref() != Some("exempt") {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Returns the rules of all of GitHub's rulesets that apply to the branch.
     pub(super) async fn rulesets(&self) -> Result<Value, Failure> {
         let url = format!("{}/rules/branches/{}?per_page=100", self.base, encoded(&self.remote.branch));
@@ -63,12 +98,7 @@ impl Host<'_> {
 
     async fn rules_on_github(&self, repository: &Value, branch: &str) -> Result<BranchRules, Failure> {
         let summary = self.read_below(&format!("branches/{branch}"), Contents).await?["protection"].take();
-        // Only an admin may read the rest of a classic protection.
-        let classic = if summary["enabled"] == true {
-            self.read_below(&format!("branches/{branch}/protection"), Administration).await.ok()
-        } else {
-            Some(Value::Null)
-        };
+        let classic = if summary["enabled"] == true { self.classic().await } else { Some(Value::Null) };
         let rulesets = self.rulesets().await.ok();
         let rules = rulesets.as_ref().map_or(&[][..], items);
         let has_rule = |name: &str| rulesets.as_ref().map(|_| rules.iter().any(|rule| rule["type"] == name));
@@ -76,10 +106,7 @@ impl Host<'_> {
         let mut forbids_push =
             vec![rulesets.as_ref().map(|_| false), classic_forbids_push(classic.as_ref(), repository)];
         for rule in rules.iter().filter(|rule| AGAINST_PUSHES.contains(&text(&rule["type"]))) {
-            let id = rule["ruleset_id"].as_u64().unwrap_or_default();
-            let ruleset = self.read_below(&format!("rulesets/{id}"), Metadata).await.unwrap_or_default();
-            forbids_push
-                .push(ruleset["current_user_can_bypass"].as_str().map(|it| !["always", "exempt"].contains(&it)));
+            forbids_push.push(self.bypass_of(rule).await.map(|bypass| !["always", "exempt"].contains(&&*bypass)));
         }
         let mut checks = rules.iter().flat_map(|rule| items(&rule["parameters"]["required_status_checks"]));
         let in_rulesets = rulesets.as_ref().map(|_| checks.any(|check| check["context"] == CONTEXT));
@@ -87,6 +114,10 @@ impl Host<'_> {
         let signs_classic = classic.as_ref().map(|classic| classic["required_signatures"]["enabled"] == true);
         let merge_obstacle = match has_rule("merge_queue") {
             Some(true) => Some(HAS_MERGE_QUEUE),
+            _ if self.restricts_updates(rules).await => Some(RESTRICTS_UPDATES),
+            _ if classic.as_ref().is_some_and(|it| it["lock_branch"]["enabled"] == true) => {
+                Some("the branch is locked")
+            }
             _ => merge_methods(repository, rules).is_empty().then_some(HAS_NO_METHOD),
         };
         Ok(BranchRules {
@@ -94,6 +125,7 @@ impl Host<'_> {
             requires_gates: any_of([in_rulesets, Some(in_classic)]),
             requires_signatures: any_of([has_rule("required_signatures"), signs_classic]),
             merge_obstacle: rulesets.is_some().then_some(merge_obstacle),
+            dismisses_reviews: dismisses_reviews(rules, classic.as_ref()),
             ..BranchRules::default()
         })
     }
@@ -118,6 +150,8 @@ impl Host<'_> {
             forbids_push: summary["can_push"].as_bool().map(|can_push| !can_push),
             requires_gates: project["only_allow_merge_if_pipeline_succeeds"].as_bool(),
             has_pipelines: true,
+            passes_skipped_pipelines: project["allow_merge_on_skipped_pipeline"] == true,
+            dismisses_reviews: false,
             requires_signatures: push_rule.map(|rule| rule["reject_unsigned_commits"] == true),
             merge_obstacle,
             lacking_permissions: lacks_api.map(|lacks| Vec::from_iter(lacks.then_some("the scope api"))),
@@ -144,11 +178,11 @@ impl Host<'_> {
                 .map(|may| !may)
                 .filter(|forbids| !(*forbids && has_exceptions)),
             requires_gates: Some(summary["enable_status_check"] == true && contexts.any(matches_context)),
-            has_pipelines: false,
             requires_signatures: protection.map(|protection| protection["require_signed_commits"] == true),
             merge_obstacle: Some(merge_obstacle),
             // The scope with which a token pushes also covers pull requests and statuses.
             lacking_permissions: (repository["permissions"]["push"] == true).then(Vec::new),
+            ..BranchRules::default()
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The requests that one token sends to one host: their connections, their pace, and the answers that need not be sent again (V52).
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -29,6 +30,10 @@ const LONGEST_WAITS: [SignedDuration; 3] =
 pub(in crate::git) struct Session {
     client: Client,
     slots: Semaphore,
+    /// It is held during a merge. A host refuses one while it is still busy with the last.
+    pub(super) merging: tokio::sync::Mutex<()>,
+    /// The number of merges so far.
+    pub(super) merges: AtomicU64,
     state: Mutex<State>,
 }
 
@@ -77,7 +82,13 @@ impl Session {
             Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| why.to_string())?);
         let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();
         let client = client.map_err(|why| why.to_string())?;
-        Ok(Self { client, slots: Semaphore::new(CONCURRENCY), state: Mutex::default() })
+        let (merging, merges, state) = Default::default();
+        Ok(Self { client, slots: Semaphore::new(CONCURRENCY), merging, merges, state })
+    }
+
+    /// Returns whether a read that can wait may get an answer that is some minutes old.
+    pub(super) fn is_scarce(&self) -> bool {
+        lock(&self.state).limits.is_scarce(Timestamp::now())
     }
 
     pub(super) fn recall(&self, subject: &str) -> Option<String> {
@@ -112,7 +123,7 @@ impl Host<'_> {
     pub(super) async fn send(&self, request: Request) -> Result<(Value, HeaderMap), Failure> {
         let session = &self.session;
         let _slot = session.slots.acquire().await;
-        // A refusal by GitHub with 401 or 403 is about the token, so it stands for all requests that need the same permission.
+        // A refusal that is about the token stands for all requests that need the same permission.
         let of_request = format!("{} {} {}", request.method, request.url, request.body.clone().unwrap_or_default());
         let of_permission = format!("{} {:?} {}", self.base, request.needs, request.method == Method::GET);
         let now = Timestamp::now();
@@ -138,9 +149,10 @@ impl Host<'_> {
         let result = self.exchange(&request, stored).await;
         // Gitea has no limit, and only its refusal of a merge says what is in the way.
         if self.provider != Provider::Gitea {
-            let refusal = result.as_ref().err().filter(|failure| matches!(failure.error, GitError::Refused(_)));
+            let refusal = result.as_ref().err().filter(|it| matches!(it.error, GitError::Refused(_)) && !it.is_busy());
+            // GitHub also answers 403 about a single pull request, such as one that changes a workflow.
             let is_about_token =
-                |it: &&Failure| it.status == 401 || (it.status == 403 && self.provider == Provider::GitHub);
+                |it: &&Failure| it.status == 401 || (it.status == 403 && it.cause.contains("not accessible by"));
             let [for_return, for_permission, for_other] = LONGEST_WAITS;
             let longest = if request.urgency == Urgency::Return { for_return } else { for_other };
             let limits = &mut lock(&session.state).limits;

@@ -25,6 +25,19 @@ fn body_of(status: &GatesStatus) -> Value {
     json!({"state": if status.is_open { "success" } else { "pending" }, "context": CONTEXT, "description": description})
 }
 
+/// Returns why a pipeline of GitLab has no job that counts, as a predicate. It cannot succeed without a status of ours.
+fn why_without_jobs(pipeline: &Value) -> Option<&'static str> {
+    match text(&pipeline["status"]) {
+        _ if pipeline["yaml_errors"].is_string() => Some("has an invalid configuration"),
+        "skipped" => Some("was skipped"),
+        "failed" if pipeline["started_at"].is_null() && pipeline["source"] != "external" => {
+            Some("has failed before any job ran")
+        }
+        "created" => Some("has not started yet"),
+        _ => None,
+    }
+}
+
 impl Host<'_> {
     pub(in crate::git) async fn show_on_commit(&self, commit: &str, status: &GatesStatus) -> Result<(), GitError> {
         if self.provider != Provider::GitLab {
@@ -33,8 +46,8 @@ impl Host<'_> {
         let listed = self
             .read(format!("{}/pipelines?sha={}", self.base, encoded(commit)), CommitStatuses, Urgency::Usual)
             .await?;
-        self.show_in_pipeline(items(&listed).iter().find(|pipeline| pipeline["source"] != "external"), commit, status)
-            .await
+        let pipeline = items(&listed).iter().min_by_key(|pipeline| pipeline["source"] == "external");
+        self.show_in_pipeline(pipeline, commit, status).await
     }
 
     pub(in crate::git) async fn show_status(
@@ -50,7 +63,7 @@ impl Host<'_> {
         if found["sha"] != *request.head {
             return Err(GitError::Unavailable("the merge request has just got a new head".into()));
         }
-        let pipeline = Some(&found["head_pipeline"]).filter(|it| it.is_object() && it["source"] != "external");
+        let pipeline = Some(&found["head_pipeline"]).filter(|it| it.is_object());
         if pipeline.is_some_and(|it| it.get("project_id").is_some_and(|id| *id != found["target_project_id"])) {
             let remedy = "have a member run its pipeline in this project";
             return Err(GitError::Refused(format!("the pipeline of a fork cannot show the gates; {remedy}")));
@@ -62,6 +75,14 @@ impl Host<'_> {
         self.write(Method::POST, format!("{}/statuses/{}", self.base, encoded(commit)), body, CommitStatuses)
             .await
             .map(drop)
+    }
+
+    /// Returns whether an external pipeline has any status but ours. An earlier release of Konfidence may have created it.
+    async fn has_other_status(&self, pipeline: &Value, commit: &str) -> Result<bool, Failure> {
+        let url = format!("{}/repository/commits/{}/statuses?per_page=100", self.base, encoded(commit));
+        let listed = self.read(url, CommitStatuses, Urgency::Usual).await?;
+        let is_in_pipeline = |status: &&Value| status.get("pipeline_id").is_none_or(|id| *id == pipeline["id"]);
+        Ok(items(&listed).iter().filter(is_in_pipeline).any(|status| status["name"] != CONTEXT))
     }
 
     /// A status outside of the team's pipeline would become a pipeline of its own, and satisfy "Pipelines must succeed" before CI
@@ -76,6 +97,11 @@ impl Host<'_> {
             || GitError::Refused("GitLab shows the gates only in a pipeline, and the commit has none".into());
         let pipeline = pipeline.ok_or_else(no_pipeline)?;
         let commit = Some(text(&pipeline["sha"])).filter(|sha| !sha.is_empty()).unwrap_or(head);
+        if let Some(why) = why_without_jobs(pipeline) {
+            return Err(GitError::Refused(format!(
+                "its pipeline {why}, and would take its result from the status of the gates alone; run a pipeline that has jobs"
+            )));
+        }
         let mut body = body_of(status);
         body["pipeline_id"] = pipeline["id"].clone();
         body["ref"] = pipeline["ref"].clone();
@@ -84,6 +110,9 @@ impl Host<'_> {
         let is_lost = !status.is_open && pipeline["status"] == "success";
         if !is_lost && self.session.recall(&subject) == Some(body.to_string()) {
             return Ok(());
+        }
+        if status.is_open && pipeline["source"] == "external" && !self.has_other_status(pipeline, commit).await? {
+            return Err(GitError::Refused("the external CI has not reported to its pipeline yet".into()));
         }
         // If the answer is lost, it is not known which status the pipeline has.
         self.session.remember(subject.clone(), String::new(), PIPELINE_MEMORY);

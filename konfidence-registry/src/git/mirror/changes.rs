@@ -45,13 +45,31 @@ impl Mirror {
             self.git(&[&FETCH[..], &[&format!("--depth={depth}"), &branch, commit]].concat(), "").await?;
             // It fails if it finds none.
             let bases = self.git(&["merge-base", "--all", "refs/fetched", commit], "").await.unwrap_or_default();
-            match bases.lines().collect::<Vec<_>>()[..] {
-                [] => {}
+            let bases: Vec<_> = bases.lines().collect();
+            if bases.is_empty() || !self.has_all_after(&bases, commit).await? {
+                continue;
+            }
+            match bases[..] {
                 [base] => return Ok(base.into()),
-                _ => return Err(GitError::Rejected("it has several merge bases; update its branch".into())),
+                // One of them may be an ancestor of another, beyond the edge of the clone.
+                _ if depth < DEPTHS[DEPTHS.len() - 1] => {}
+                _ => return Err(GitError::Rejected("it has several merge bases; rebase it".into())),
             }
         }
-        Err(GitError::Rejected("it shares none of the last 2,000 commits; update its branch".into()))
+        Err(GitError::Rejected("its merge base cannot be found within the last 2,000 commits; rebase it".into()))
+    }
+
+    /// Returns whether the clone has all commits of both sides that the `bases` lack.
+    ///
+    /// Otherwise it may have missed a later base, and have found an older one through a branch that was merged lately.
+    async fn has_all_after(&mut self, bases: &[&str], commit: &str) -> Result<bool, GitError> {
+        let arguments = [&["rev-list", "--max-parents=0", "refs/fetched", commit, "--not"], bases].concat();
+        for edge in self.git(&arguments, "").await?.lines() {
+            if !self.is_first_commit(edge).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns an empty text for a link, a folder, and a file that is too large or is no text.

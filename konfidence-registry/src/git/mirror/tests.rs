@@ -118,3 +118,65 @@ async fn v45_a_history_ends_at_its_limits_and_a_poll_reads_only_new_commits() {
     let fetched = origin.fetched_objects().await - before;
     assert!((3..=6).contains(&fetched), "{fetched}");
 }
+
+/// Adds commits to `main` and to the branches `b0` to `b3`, which merge and are merged. Each long pause of one makes it old.
+fn generated_history(seed: u64, commits: u64) -> String {
+    let mut state = seed;
+    let mut random = |limit: u64| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (state >> 33) % limit
+    };
+    let name = |branch: u64| if branch == 4 { "main".into() } else { format!("b{branch}") };
+    let mut tips = [0; 5];
+    let script = (1..=commits).map(|mark| {
+        let branch = if mark > 1 && random(12) == 0 { random(4) } else { 4 };
+        let merged = if branch == 4 { random(4) } else { 4 };
+        let [own, other] = [branch, merged].map(|branch| usize::try_from(branch).unwrap());
+        // A branch also begins anew, at any commit.
+        let parent = if tips[own] == 0 || (branch < 4 && random(3) == 0) { random(mark) } else { tips[own] };
+        let from = if mark > 1 { format!("from :{}\n", parent.max(1)) } else { String::new() };
+        let is_merge = tips[other] > 0 && random(if branch == 4 { 40 } else { 6 }) == 0;
+        let merge = if is_merge { format!("merge :{}\n", tips[other]) } else { String::new() };
+        tips[own] = mark;
+        format!(
+            "commit refs/heads/{}\nmark :{mark}\ncommitter a <a@b> {mark} +0000\ndata 0\n{from}{merge}",
+            name(branch)
+        )
+    });
+    script.collect::<Vec<_>>().concat()
+}
+
+impl Origin {
+    async fn merge_base(&self, branch: &str) -> Result<String, String> {
+        let changes = self.git.changes(&self.remote, &self.shell(&format!("git rev-parse {branch}")), &[]).await;
+        changes.map(|changes| changes.unwrap().base).map_err(|why| why.to_string())
+    }
+}
+
+#[tokio::test]
+async fn v53_the_merge_base_is_that_of_a_full_clone() {
+    for seed in 0..12 {
+        let Some(origin) = Origin::new() else { return };
+        origin.shell(&format!("git fast-import --quiet --force <<E\n{}E", generated_history(seed, 400)));
+        for branch in origin.shell("git for-each-ref --format='%(refname)' 'refs/heads/b*'").lines() {
+            let bases = origin.shell(&format!("git merge-base --all main {branch}"));
+            let expected =
+                if bases.contains('\n') { Err("it has several merge bases; rebase it".into()) } else { Ok(bases) };
+            assert_eq!(origin.merge_base(branch).await, expected, "{seed} {branch}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn v53_an_old_branch_does_not_hide_a_deep_merge_base() {
+    for (depth, is_found) in [(60, true), (2100, false)] {
+        let Some(origin) = Origin::new() else { return };
+        origin.shell("put tag 1; git checkout -qb old; put old 1; git checkout -q main");
+        let base =
+            origin.shell("put tag 2; git rev-parse HEAD; git checkout -qb mine; put tag 1; git checkout -q main");
+        origin.keep_busy(depth);
+        origin.shell("git merge -q --no-edit old");
+        let beyond = "its merge base cannot be found within the last 2,000 commits; rebase it";
+        assert_eq!(origin.merge_base("mine").await, if is_found { Ok(base) } else { Err(beyond.into()) });
+    }
+}

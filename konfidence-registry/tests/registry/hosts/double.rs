@@ -52,6 +52,15 @@ pub(super) struct Settings {
     /// Whether a classic protection forbids the methods that the settings prefer.
     pub(super) has_hidden_rule: bool,
     pub(super) has_scheduled_merge: bool,
+    /// GitHub's further rules for the branch `protected`.
+    pub(super) rules: Vec<Value>,
+    /// How many merges GitHub refuses after each one, because it has not caught up with the branch.
+    pub(super) busy_after_merge: usize,
+    pub(super) busy_for: usize,
+    /// The pull request that changes a workflow, which an App may not merge.
+    pub(super) changes_workflow: usize,
+    /// What GitLab's pipelines differ in. One with a `status` has no job.
+    pub(super) pipeline: Option<Value>,
     /// The number of requests that others have sent with the same token in this hour.
     pub(super) used_requests: usize,
 }

@@ -13,7 +13,7 @@ fn refusal(status: u16, message: &str) -> (u16, Value) {
 /// Returns a pull request as the list has it.
 fn listed(repository: &Repository, pull: &Pull) -> Value {
     let side = |branch: &str| json!({"ref": branch, "label": format!("o:{branch}"), "sha": repository.head(branch), "repo": {"id": 1}});
-    json!({
+    let mut listed = json!({
         "number": pull.number,
         "node_id": format!("PR_{}", pull.number),
         "html_url": format!("https://github.example/o/r/pull/{}", pull.number),
@@ -24,15 +24,21 @@ fn listed(repository: &Repository, pull: &Pull) -> Value {
         "auto_merge": repository.settings.has_scheduled_merge.then(|| json!({"merge_method": "squash"})),
         "head": side(&pull.branch),
         "base": side(&pull.base),
-    })
+    });
+    if let Some(below) = repository.pulls.iter().find(|below| below.branch == pull.base) {
+        let base = json!({"ref": below.base, "sha": repository.head(&below.base)});
+        listed["stack"] = json!({"id": 1, "number": 1, "size": 2, "position": 2, "base": base});
+    }
+    listed
 }
 
 fn mergeable_state(repository: &mut Repository, pull: &Pull) -> &'static str {
     let has_open_gates =
         repository.statuses.get(&repository.head(&pull.branch)).is_some_and(|state| state == "success");
+    let restricts_updates = repository.settings.rules.iter().any(|rule| rule["type"] == "update");
     if repository.is_behind(pull) {
         "behind"
-    } else if pull.base == "protected" && (!has_open_gates || repository.settings.lacks_review) {
+    } else if pull.base == "protected" && (!has_open_gates || repository.settings.lacks_review || restricts_updates) {
         "blocked"
     } else if repository.settings.has_optional_failure {
         "unstable"
@@ -50,13 +56,13 @@ fn whole(repository: &mut Repository, pull: &Pull) -> Value {
     answer
 }
 
-fn rules(branch: &str) -> Value {
+fn rules(branch: &str, further: &[Value]) -> Value {
     let checks = json!({"strict_required_status_checks_policy": true, "required_status_checks": [{"context": "konfidence/gates"}]});
     let rules = [
         json!({"type": "pull_request", "ruleset_id": 3, "parameters": {"allowed_merge_methods": ["merge", "rebase"]}}),
         json!({"type": "required_status_checks", "ruleset_id": 3, "parameters": checks}),
     ];
-    rules.into_iter().filter(|_| branch == "protected").collect()
+    rules.into_iter().chain(further.iter().cloned()).filter(|_| branch == "protected").collect()
 }
 
 fn of_pull(repository: &mut Repository, pull: &Pull, method: &str, rest: &[&str], body: &Value) -> (u16, Value) {
@@ -73,6 +79,8 @@ fn of_pull(repository: &mut Repository, pull: &Pull, method: &str, rest: &[&str]
         }
         ("PUT", ["update-branch"]) => {
             repository.combine(pull, &pull.branch, &[&pull.branch, &pull.base]);
+            let dismisses = |rule: &Value| rule["parameters"]["dismiss_stale_reviews_on_push"] == true;
+            repository.settings.lacks_review |= repository.settings.rules.iter().any(dismisses);
             (202, json!({"message": "Updating pull request branch."}))
         }
         ("PUT", ["merge"]) => match body["merge_method"].as_str().unwrap() {
@@ -80,14 +88,25 @@ fn of_pull(repository: &mut Repository, pull: &Pull, method: &str, rest: &[&str]
             _ if !["clean", "unstable"].contains(&mergeable_state(repository, pull)) => {
                 refusal(405, "Repository rule violations found")
             }
+            _ if repository.settings.changes_workflow == pull.number => refusal(
+                403,
+                "refusing to allow a GitHub App to create or update workflow without `workflows` permission",
+            ),
+            _ if repository.settings.busy_for > 0 => {
+                repository.settings.busy_for -= 1;
+                refusal(405, "Base branch was modified. Review and try the merge again.")
+            }
             "squash" if pull.base == "protected" => refusal(405, "Repository rule violations found"),
             "merge" if repository.settings.has_hidden_rule => {
                 refusal(405, "Merge commits are not allowed on this repository.")
             }
-            _ => (
-                200,
-                json!({"sha": repository.merge(pull), "merged": true, "message": "Pull Request successfully merged"}),
-            ),
+            _ => {
+                repository.settings.busy_for = repository.settings.busy_after_merge;
+                (
+                    200,
+                    json!({"sha": repository.merge(pull), "merged": true, "message": "Pull Request successfully merged"}),
+                )
+            }
         },
         _ => panic!("{method} {rest:?}"),
     }
@@ -130,7 +149,7 @@ pub(super) fn answer(
             (200, json!({"protection": {"enabled": has_hidden_rule, "required_status_checks": checks}}))
         }
         ("GET", ["branches", _, "protection"]) => refusal(404, "Not Found"),
-        ("GET", ["rules", "branches", branch]) => (200, rules(branch)),
+        ("GET", ["rules", "branches", branch]) => (200, rules(branch, &settings.rules)),
         ("GET", ["rulesets", "3"]) => (200, json!({"current_user_can_bypass": "never"})),
         ("POST", ["statuses", _]) if settings.lacks_permission_for_statuses => {
             refusal(403, "Resource not accessible by integration")

@@ -37,14 +37,22 @@ fn head_pipeline(repository: &mut Repository, pull: &Pull) -> Value {
         repository.pipelines.push(wanted);
         repository.pipelines.len() - 1
     });
-    let status = match repository.statuses.get(&id.to_string()).map(String::as_str) {
+    let reference = format!("refs/merge-requests/{}/merge", pull.number);
+    let mut pipeline =
+        json!({"id": id, "project_id": 1, "sha": commit_of(id), "ref": reference, "source": "merge_request_event"});
+    for (key, value) in repository.settings.pipeline.iter().filter_map(Value::as_object).flatten() {
+        pipeline[key] = value.clone();
+    }
+    // The result of a pipeline without jobs is that of its commit status.
+    pipeline["status"] = match repository.statuses.get(&id.to_string()).map(String::as_str) {
         Some("pending") => "running",
         Some("canceled") => "canceled",
+        None if pipeline["status"].is_string() => return pipeline,
         _ if repository.settings.has_optional_failure => "manual",
         _ => "success",
-    };
-    let reference = format!("refs/merge-requests/{}/merge", pull.number);
-    json!({"id": id, "project_id": 1, "sha": commit_of(id), "ref": reference, "source": "merge_request_event", "status": status})
+    }
+    .into();
+    pipeline
 }
 
 fn whole(repository: &mut Repository, pull: &Pull) -> Value {
@@ -54,7 +62,7 @@ fn whole(repository: &mut Repository, pull: &Pull) -> Value {
     answer["detailed_merge_status"] = match answer["head_pipeline"]["status"].as_str().unwrap() {
         _ if repository.is_behind(pull) => "need_rebase",
         "running" if pull.base == "protected" => "ci_still_running",
-        "canceled" | "manual" if pull.base == "protected" => "ci_must_pass",
+        "canceled" | "manual" | "failed" | "skipped" | "created" if pull.base == "protected" => "ci_must_pass",
         _ if repository.settings.lacks_review => "not_approved",
         _ => "mergeable",
     }
@@ -127,6 +135,10 @@ pub(super) fn answer(
         ("GET", ["push_rule"]) => refusal(404, "404 Not Found"),
         ("GET", ["pipelines"]) => {
             (200, json!([{"id": BRANCH_PIPELINE, "sha": query["sha"], "ref": "branch", "source": "push"}]))
+        }
+        ("GET", ["repository", "commits", _, "statuses"]) => {
+            let external = repository.settings.pipeline.as_ref().and_then(|pipeline| pipeline["reporter"].as_str());
+            (200, external.into_iter().chain(["konfidence/gates"]).map(|name| json!({"name": name})).collect())
         }
         ("POST", ["statuses", commit]) => post_status(repository, commit, body),
         ("POST", ["merge_requests"]) => {

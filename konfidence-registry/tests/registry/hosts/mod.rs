@@ -4,6 +4,7 @@ mod conformance;
 mod double;
 mod github;
 mod gitlab;
+mod obstacles;
 mod openapi;
 
 use std::collections::BTreeSet;
@@ -17,6 +18,7 @@ use konfidence_registry::GitProgram;
 use konfidence_sdk::git::MergeOutcome::{Behind, Merged};
 use konfidence_sdk::git::RequiredChecks::{All, OfTheHost};
 use konfidence_sdk::git::{GatesStatus, Git, Remote};
+use obstacles::{external_ci, merges_in_a_row, old_answer, rules_against_merges, stack, without_jobs};
 use real_apiserver::tools;
 
 fn program() -> GitProgram {
@@ -52,6 +54,12 @@ on_doubles! {
     v52_a_rate_limit_pauses_the_api_and_not_git: rate_limit on ["github", "gitlab"];
     v52_v55_a_missing_permission_is_named_and_not_tried_again: missing_permission on ["github"];
     v12_a_new_pipeline_gets_the_closed_status: new_pipeline on ["gitlab"];
+    v12_a_pipeline_without_jobs_keeps_its_result: without_jobs on ["gitlab"];
+    v12_a_freeze_holds_an_external_pipeline: external_ci on ["gitlab"];
+    v51_merges_in_a_row_are_retried_at_once: merges_in_a_row on ["github"];
+    v51_v55_rules_against_automatic_merges_are_named: rules_against_merges on ["github"];
+    v51_an_old_answer_allows_no_merge: old_answer on ["github"];
+    v54_the_upper_pull_requests_of_a_stack_are_listed: stack on ["github"];
     v55_a_rule_that_cannot_be_read_is_not_known: hidden_rule on ["github"];
     v55_gitlab_tells_the_scopes_and_who_may_merge: rules_of_gitlab on ["gitlab"];
 }

@@ -5,13 +5,14 @@ use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::condition_type::SHARED_NAMESPACE;
 use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget};
 use konfidence_types::git::GIT_TYPE;
-use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
+use konfidence_types::{GoDuration, Landscape, ServingReason, Stage, condition, condition_type, label};
 use kube::ResourceExt;
 
 use super::marks::apps::IN_GIT;
 use super::marks::rollbacks::healthy_after_cancel;
 use super::marks::{Marked, vector_history};
 use crate::condition::foreign;
+use crate::internal::marks::ledger::Ledger;
 use crate::kernel::{Reader, Seen};
 use crate::store::{Key, Listed, Namespace, ObjectStore, Query, StoreError};
 
@@ -86,6 +87,19 @@ pub struct Serving {
 }
 
 impl Serving {
+    /// Reads `stage` for a `soak`, which counts only while a pod runs the vector (V49).
+    ///
+    /// # Errors
+    /// As for [`of`](Self::of).
+    pub fn for_soak(stage: &Stage, soak: GoDuration) -> Result<Self, String> {
+        let serving = Self::of(stage)?;
+        let ledger = if soak == GoDuration::ZERO { Ledger::default() } else { Ledger::of(stage) };
+        if ledger.is_scaled_to_zero {
+            return Err("is scaled to zero, and a soak counts only while a pod runs the version; scale it up".into());
+        }
+        Ok(Self { since: serving.since.max(ledger.scaled_up_at.unwrap_or(Timestamp::MIN)), ..serving })
+    }
+
     /// Reads the status of `stage`.
     ///
     /// # Errors

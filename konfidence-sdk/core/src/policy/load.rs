@@ -235,7 +235,8 @@ async fn promotions(read: &Read<'_>, view: &mut StageView) -> Result<(), StoreEr
     let specs =
         view.pending().into_iter().map(|it| (it.spec.vector_promotion_config_name.clone(), it.spec.source.clone()));
     let (configs, sources): (BTreeSet<_>, BTreeSet<_>) = specs.unzip();
-    if configs.is_empty() && !view.awaits_commit() && Ledger::of(&*view.stage).overtaken.is_none() {
+    let ledger = Ledger::of(&*view.stage);
+    if configs.is_empty() && !view.awaits_commit() && ledger.overtaken.is_none() && ledger.forced.is_none() {
         return Ok(());
     }
     for config in configs {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use konfidence_types::delivery::ActivationReason::Verifying;
 use konfidence_types::delivery::RoutedStep;
 use konfidence_types::extension::Extension;
@@ -16,6 +16,7 @@ use super::Reading;
 use super::checks::{Run, timeout};
 use super::snapshot::StageView;
 use crate::clock::after;
+use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::{Marked, has_application, is_in_place};
 use crate::kernel::controller_reference;
 
@@ -102,7 +103,9 @@ impl Progress {
 
     pub(super) fn deadline(&self) -> Option<Timestamp> {
         let (duration, timeout) = self.times();
-        Some(after(after(self.entered?, duration.as_signed_duration()), timeout.as_signed_duration()))
+        let postponement = self.readings.iter().filter_map(|reading| reading.postponed_by).max().unwrap_or(0);
+        let start = after(self.entered?, SignedDuration::from_secs(postponement));
+        Some(after(after(start, duration.as_signed_duration()), timeout.as_signed_duration()))
     }
 }
 
@@ -181,8 +184,17 @@ impl StageView {
             destinations: vec!["[0-9]+".into()],
             owner: (namespace, controller_reference(&*self.stage)),
             namespace: crate::internal::stages::namespace_of_services(&self.stage),
+            release: self.release_times(since),
             slows_down: false,
         }
+    }
+
+    /// Delivery creates the activation once the workloads have rolled out.
+    fn release_times(&self, since: Timestamp) -> Option<[Timestamp; 2]> {
+        let ledger = Ledger::of(&*self.stage);
+        ledger.entries.first().filter(|in_git| in_git.vector == self.vector())?;
+        let rolled_out = self.activation.as_ref().and_then(|activation| activation.creation_timestamp());
+        Some([ledger.committed_at?, rolled_out.map_or(since, |time| time.0)])
     }
 
     /// Returns whether users reach the vector that the Stage asks for. In place they do as soon as it is deployed.

@@ -98,6 +98,7 @@ pub(super) async fn load(
         host: None,
         destinations: Vec::new(),
         owner: (namespace.into(), controller_reference(&*serving)),
+        release: None,
         slows_down: false,
     };
     let records = Records::load(&read, namespace, stage_of(key.name())).await?;

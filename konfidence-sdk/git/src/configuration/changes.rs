@@ -67,7 +67,7 @@ impl Sides {
             key.is_public = !is_secret_in(&key.files.0)
                 && !is_secret_in(&key.files.1)
                 && !values.iter().flatten().any(|value| secrets::is_secret_value(value));
-            if !key.is_public {
+            if !key.is_public || !values.iter().flatten().all(|value| secrets::is_plain(value)) {
                 *values = Values::default();
             }
         }

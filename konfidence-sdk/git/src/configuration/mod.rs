@@ -5,7 +5,8 @@
 //! | `files` | which files are compared |
 //! | `keys` | which keys a file has |
 //! | `changes` | which of those the next stage lacks |
-//! | `secrets` | which values are never shown |
+//! | `moves` | which versions the source takes from a new repository |
+//! | `secrets` | which values are shown where |
 //! | `text` | what an approver reads |
 //!
 //! This module reads git for them. The Stage stores the keys; values exist only in memory, in a checkout and in the pull request.
@@ -13,6 +14,7 @@
 mod changes;
 mod files;
 mod keys;
+mod moves;
 mod secrets;
 #[cfg(test)]
 mod tests;
@@ -49,6 +51,8 @@ pub(crate) struct Sides {
     pub(crate) app: String,
     pub(crate) source: Branch,
     pub(crate) target: Branch,
+    /// Whether it is an app. Of a project with `components`, only the repositories are compared.
+    pub(crate) compares_keys: bool,
     /// The names of all stages of the project.
     pub(crate) stages: Vec<String>,
     pub(crate) stage_specific: Vec<String>,
@@ -66,8 +70,19 @@ pub(crate) struct Reading {
     fingerprint: u64,
     /// `None`: both stages have the same versions.
     pub(crate) comparison: Option<Comparison>,
-    /// The values of each of its keys.
+    /// The values of each of its keys, as far as a pull request may show them.
     pub(crate) values: Vec<Values>,
+}
+
+impl Reading {
+    /// Returns whether git has not answered one of its reads.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.heads.is_none()
+    }
+
+    pub(crate) fn has_keys(&self) -> bool {
+        self.sides.compares_keys
+    }
 }
 
 fn versions(stage: &Branch, files: &Files) -> Versions {
@@ -106,7 +121,9 @@ impl Sides {
         if !matches!(result, Err(GitError::Unavailable(_))) {
             reading.heads = heads.ok();
         }
-        if let Err(why) = result {
+        if !self.compares_keys {
+            reading.comparison.take_if(|comparison| comparison.moves.is_empty());
+        } else if let Err(why) = result {
             let gap = Some(format!("{:.200}", why.to_string()));
             reading.comparison =
                 Some(Comparison { source: self.source.stage.clone(), gap, ..reading.comparison.unwrap_or_default() });
@@ -131,10 +148,10 @@ impl Sides {
         let comparison = reading.comparison.insert(Comparison {
             source: source.stage.clone(),
             replaces: id(&present),
-            covers: vec![id(&newest)],
+            covers: Vec::from_iter(self.compares_keys.then(|| id(&newest))),
             ..Comparison::default()
         });
-        let mut pairs = self.pairs(git, heads).await?;
+        let mut pairs = if self.compares_keys { self.pairs(git, heads).await? } else { Pairs::new() };
         if pairs.len() > MAX_FILES {
             comparison.gap = Some(format!(
                 "the app has more than {MAX_FILES} files, so Konfidence \
@@ -188,6 +205,10 @@ impl Sides {
         target: &Revisions,
         comparison: &mut Comparison,
     ) -> Vec<Values> {
+        comparison.moves = self.moves(source, target);
+        if !self.compares_keys {
+            return Vec::new();
+        }
         let mut start = self.start(source, target, comparison);
         if self.source_takes_keys_first {
             let old = versions(&self.source, &source[start].1);

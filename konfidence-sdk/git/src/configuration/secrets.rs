@@ -1,4 +1,5 @@
-//! The values that are never shown: those of Secrets, ciphertext, and all that may be a credential (V71).
+//! Which values are shown (V71). A host sends a pull request on by mail and to chat, so that has only values of a few plain forms.
+//! The command reads the user's own checkout, and hides only what looks like a credential.
 
 use std::sync::LazyLock;
 
@@ -10,6 +11,8 @@ use super::keys::Keys;
 const NAMES: &str = r"(?i-u)secret|passw|passphrase|pwd|token|credential|creds|private|encrypt|sealed|sops|vault|bearer|dsn|salt|pepper|webhook|licen[cs]e|cookie|auth|cert|hmac|jwt|stringData|/data\b|(key|keys|pass|pw|pin|pat|sig|enc)($|[ -@\[-`])";
 /// Matches ciphertext, a PEM block, and a URL with a user or a query.
 const VALUES: &str = r"(?-u)ENC\[|-----BEGIN|\{cipher\}|\$[0-9a-z]+\$|:[!-~]+@|://[!-~]*[@?]";
+/// Matches a boolean, and a number of up to five digits with the units of a quantity or a duration.
+const PLAIN: &str = r"(?-u)^((?i:true|false|yes|no|on|off)|\{\}|\[\]|-?(\d{1,5}|\d{1,2}\.\d{1,3})(%|[mkMGT]|[KMGT]i|[KMGT]B|ms|[shd])?|(\d{1,2}h)?(\d{1,2}m)?(\d{1,2}s)?)$";
 /// A run of so many letters and digits may be a random one.
 const RANDOM_LENGTH: usize = 16;
 
@@ -33,14 +36,20 @@ pub(super) fn may_be_credential(key: &str) -> bool {
     has_secret_form(key) || key.split(|letter: char| !letter.is_ascii_alphanumeric()).any(is_random)
 }
 
+/// Returns whether a pull request may show `value`.
+pub(super) fn is_plain(value: &str) -> bool {
+    static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(PLAIN).ok());
+    PATTERN.as_ref().is_some_and(|pattern| pattern.is_match(value))
+}
+
+/// Returns whether the command hides `value`. A digest and a commit id have no capital letter.
 pub(super) fn is_secret_value(value: &str) -> bool {
-    let is_random = |word: &str| word.len() >= RANDOM_LENGTH && !word.bytes().all(|byte| byte.is_ascii_lowercase());
-    let is_uuid = |word: &str| word.len() >= 32;
+    let classes = [u8::is_ascii_digit, u8::is_ascii_lowercase, u8::is_ascii_uppercase];
+    let is_random = |word: &str| word.len() >= RANDOM_LENGTH && classes.iter().all(|is| word.as_bytes().iter().any(is));
     value.trim_end().contains('\n')
         || has_secret_name(value)
-        || has_secret_form(value)
+        || has_secret_form(&value.replace("@sha256:", " "))
         || value.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '+').any(is_random)
-        || value.split(|letter: char| !letter.is_ascii_hexdigit() && letter != '-').any(is_uuid)
 }
 
 /// Returns whether a key's name, its file or its neighbours call its value secret. `stage` has the keys of the stage's files.

@@ -24,6 +24,7 @@ fn sides(file: &str, path: &str, prod_branch: &str) -> Sides {
         app: "cart".into(),
         source: branch("dev", "main"),
         target: branch("prod", prod_branch),
+        compares_keys: true,
         stages,
         stage_specific,
         source_takes_keys_first: false,
@@ -168,10 +169,58 @@ fn v70_a_long_list_is_shortened_and_its_digest_has_all() {
 }
 
 #[test]
+fn v71_a_pull_request_shows_only_plain_values() {
+    let shown = "true False 3 8080 0.25 500m 1.5Gi 80% 30s 1h30m 250ms";
+    for value in shown.split(' ').chain("hunter2 123456 12.3456 1x 0xff Tr0ub4dor a.b 9999999m".split(' ')) {
+        let markdown = after(&[(DEV, &format!("{{tag: v2, a: 1, b: 1, c: {value}}}"))]).0.markdown();
+        let change =
+            if shown.split(' ').any(|plain| plain == value) { format!("added {value}") } else { "added".into() };
+        assert!(markdown.contains(&format!("* `c`: `{change}`\n")), "{markdown}");
+    }
+    let with_old = after(&[(DEV, "{tag: v1, c: hunter2}"), (PROD, "{tag: v1, c: hunter2}"), (DEV, "{tag: v2, c: 1}")]);
+    assert!(with_old.0.markdown().contains("* `c`: `changed`\n"));
+}
+
+#[test]
+fn v80_only_a_repository_that_the_source_has_left_counts() {
+    // The tag and the repository in each commit, where capitals are those of prod, and the moves.
+    for (commits, expected) in [
+        ("1a 1A 2b", "2 b a"),
+        ("1a 1A 1b 2b", "2 b a"),
+        ("1a 1A 2a 3b 4b", "4 b a; 3 b a"),
+        ("1a 1P 2b", "2 b p"),
+        ("1a 1A 1b 1B 2c", "2 c b"),
+        ("1a 9A 2b", "2 b a"),
+        ("1a 1P 2a", ""),
+        ("1a 1A 2b 1B", ""),
+        ("1a 1P 2b 1Q", ""),
+        ("1a 1A 2b 3a", "2 b a"),
+        ("1a 1P 2b 2P 3b", ""),
+        ("1a 2b 3b 9P 4b", ""),
+    ] {
+        let texts = commits.split(' ').map(|commit| {
+            let file = if commit.contains(char::is_uppercase) { PROD } else { DEV };
+            (file, format!("{{tag: '{}', repository: {}}}", &commit[..1], commit[1..].to_lowercase()))
+        });
+        let texts: Vec<_> = texts.collect();
+        for compares_keys in [true, false] {
+            let sides = Sides { compares_keys, ..sides("cart/values-STAGE.yaml", "tag", "main") };
+            let (reading, _) = replay(sides, &Vec::from_iter(texts.iter().map(|(file, text)| (*file, &**text))));
+            let moves = reading.comparison.unwrap_or_default().moves;
+            let moves: Vec<_> =
+                moves.iter().map(|it| format!("{} {} {}", it.version, it.in_source, it.in_stage)).collect();
+            assert_eq!(moves.join("; "), expected, "{commits}");
+        }
+    }
+}
+
+#[test]
 fn v71_no_value_is_stored_and_no_credential_is_shown() {
     for (file, text, is_shown) in [
         ("a.yaml", "queue: hunter2", true),
         ("a.yaml", "args: [--queue=hunter2]", true),
+        ("a.yaml", "image: hunter2:v1@sha256:0123456789abcdef0123456789abcdef", true),
+        ("a.yaml", "extraObjects: [{kind: Secret, metadata: {name: a}, stringData: {a: hunter2}}]", false),
         ("a.yaml", "{kind: Secret, metadata: {name: a}, data: {a: hunter2}}", false),
         ("a.yaml", "{kind: SealedSecret, metadata: {name: a}, spec: {a: hunter2}}", false),
         ("a.yaml", "a: 'ENC[AES256_GCM,data:hunter2]'", false),
@@ -197,7 +246,7 @@ fn v71_no_value_is_stored_and_no_credential_is_shown() {
         let generator = ("cart/dev/kustomization.yaml", "secretGenerator: [{name: a, envs: [generated.env]}]");
         let (reading, shown) = after(&[generator, (&file, ""), (DEV, "{tag: v2, a: 1, b: 1}"), (&file, text)]);
         let places = [json!(reading.comparison).to_string(), reading.markdown(), shown.clone()];
-        assert_eq!(places.map(|place| place.contains("hunter2")), [false, is_shown, is_shown], "{text}: {shown}");
+        assert_eq!(places.map(|place| place.contains("hunter2")), [false, false, is_shown], "{text}: {shown}");
         assert!(!shown.is_empty(), "{text}");
     }
 }

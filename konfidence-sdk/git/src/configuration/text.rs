@@ -178,7 +178,7 @@ pub fn configuration_lines(configuration: &Configuration, stage: &str, checkout:
 }
 
 impl Reading {
-    /// Returns the list with its values, for a pull request. It is empty if the stage lacks nothing.
+    /// Returns the list with its plain values, for a pull request. It is empty if the stage lacks nothing.
     pub(crate) fn markdown(&self) -> String {
         let stage = &self.sides.target.stage;
         let Some(stored) = self.comparison.as_ref().filter(|stored| stored.warning(stage).is_some()) else {

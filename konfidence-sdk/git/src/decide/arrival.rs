@@ -2,14 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit};
+use jiff::Timestamp;
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit, ForcedMerge};
 use konfidence_sdk_core::internal::proposed::StageAddress;
+use konfidence_sdk_core::text::OneLine;
 
-use super::forms;
 use super::release::link_to;
+use super::{eligibility, forms};
 use crate::exchange::Answer;
 use crate::fields::owners::Owners;
 use crate::load::View;
+use crate::record::{Pending, Record};
 use crate::review::is_link;
 
 /// Maximum numbers of the commits and of the files that are named.
@@ -43,6 +47,30 @@ pub(super) fn of(view: &View, answer: &Answer) -> Option<Arrival> {
     Some(Arrival {
         commits: commits.map(|logged| commit(view, &logged.id, &logged.author, &logged.message)).collect(),
         config: config.iter().take(MAX_FILES).map(|file| format!("{file:.200}")).collect(),
+    })
+}
+
+/// Describes the arrival of a pull request that was held. If its last status is not known, the present objections decide (V54).
+pub(super) fn forced_merge(
+    view: &View,
+    record: &Record,
+    pending: &Pending,
+    answer: &Answer,
+    now: Timestamp,
+) -> Option<ForcedMerge> {
+    pending.number?;
+    let hold = if let Some(shown) = answer.proposal.as_ref().and_then(|proposal| proposal.shown.as_ref()) {
+        (!shown.is_open).then(|| shown.description.clone())?
+    } else {
+        let candidate = eligibility::proposed(view, record, pending, now);
+        eligibility::check(view, &candidate, Some(answer)).into_iter().next()?.text
+    };
+    let account = answer.origin.as_ref().and_then(|origin| origin.merged_by.as_ref());
+    Some(ForcedMerge {
+        generation: pending.generation.or(view.stage.metadata.generation)?,
+        vector: pending.release.vector.clone(),
+        by: account.map(|account| OneLine(&format!("{account:.60}")).to_string()),
+        hold: foreign(&hold),
     })
 }
 

@@ -99,6 +99,7 @@ fn schedule(
             Some(proposal) if proposal.has_turn => after(attempt.ended(now), TURN_INTERVAL),
             _ => form.next_poll(attempt.ended(now), interval),
         };
+        let poll = proposal.and_then(|proposal| proposal.retry_at).map_or(poll, |time| time.min(poll));
         return Some((retry.unwrap_or(poll), max_age));
     }
     // A push fails unless its parent is still the head, so the histories of its own branch need no new fetch.

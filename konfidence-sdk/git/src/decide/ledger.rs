@@ -84,6 +84,17 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     let vector = if record.edit.is_some() { vector_of(&in_git) } else { committed.vector.clone() };
 
     let mut ledger = Ledger::of(&*view.stage);
+    if ledger.entries.first().is_some_and(|first| first.vector != vector) {
+        ledger.committed_at = Some(to_the_second(now));
+        (ledger.is_scaled_to_zero, ledger.scaled_up_at) = (false, None);
+    }
+    if let Some(is_scaled_to_zero) = watch.and_then(|watch| watch.is_scaled_to_zero)
+        && std::mem::replace(&mut ledger.is_scaled_to_zero, is_scaled_to_zero)
+        && !is_scaled_to_zero
+    {
+        ledger.scaled_up_at = Some(to_the_second(now));
+    }
+    ledger.forced.clone_from(&committed.forced);
     let earlier = ledger.entries.extract_if(.., |entry| entry.vector == vector).next();
     let mut entry = earlier.unwrap_or(Entry { vector, ..Entry::default() });
     if record.edit.is_none() {
@@ -100,6 +111,9 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
             entry.failure = watch.own_failure.as_ref().map(|cause| entry.failure.take().unwrap_or_else(|| new(cause)));
         }
         entry.without_pods.clone_from(&committed.without_pods);
+    }
+    if let Some(watch) = watch.filter(|_| view.loss().is_none()) {
+        entry.unconfirmable.clone_from(&watch.unconfirmable);
     }
     entry.active = None;
     note_end_of_active(view, &mut ledger, now);

@@ -67,7 +67,7 @@ pub(super) fn description(view: &View, record: &Record, release: &Release, now: 
     let others: Vec<_> =
         view.siblings.iter().filter_map(|sibling| place(&sibling.name, sibling.stage.as_ref()?)).collect();
     let mut review = review(view.promotion.as_ref()?, &target, &Vec::from_iter(&others), None, now);
-    if view.source.sides.is_none() || release.goes_back {
+    if view.source.sides.as_ref().is_none_or(|sides| !sides.compares_keys) || release.goes_back {
         return Some(review.markdown());
     }
     review.drop_configuration(&target);

@@ -44,6 +44,10 @@ pub(super) struct Watch {
     pub(super) is_failing: Option<bool>,
     /// How the release's own pods or its own sync fail. That holds it in the next stage.
     pub(super) own_failure: Option<String>,
+    /// Why none of the observed objects can show whether it runs.
+    pub(super) unconfirmable: Option<String>,
+    /// Whether it lacks the pods with which a soak would count. `None`: that is not seen now.
+    pub(super) is_scaled_to_zero: Option<bool>,
     /// Why the wanted vector is to be aborted.
     pub(super) abort: Option<String>,
     /// The workloads that have lost their version.
@@ -128,6 +132,8 @@ pub(super) fn watch(
         is_troubled: is_troubled || drift.is_some(),
         is_failing: (loss.is_none() && (is_failing || is_seen)).then_some(is_failing),
         own_failure: failing_pods.or(is_own_fault.then(|| verdict.text.clone())).map(|cause| foreign(&cause)),
+        unconfirmable: rows.iter().find(|row| row.is_unconfirmable).map(|row| foreign(&row.text)),
+        is_scaled_to_zero: (verdict.state == State::Running).then(|| is_scaled_to_zero(view, &record, &release, now)),
         abort: None,
         changed_by_hand: drift.filter(|_| is_compared),
         next_look: next_look(view, &release, &verdict, now),
@@ -165,6 +171,13 @@ fn note_pods(view: &View, record: &Record, release: &mut Release, verdict: &Row,
         release.without_pods = check.without_pods(release.without_pods.iter(), &view.observed);
     }
     check.failing_pods(&view.observed)
+}
+
+fn is_scaled_to_zero(view: &View, record: &Record, release: &Release, now: Timestamp) -> bool {
+    let whole = with_all_components(view, release);
+    let check = ReleaseCheck::new(&view.target, &whole, &record.charts, None, now);
+    view.target.flow.as_ref().is_some_and(|flow| flow.require_running_pod)
+        && check.is_scaled_to_zero(&(&release.changed | &release.without_pods), &view.observed)
 }
 
 /// Takes out of the baseline what has been healthy since. Its next failure is a new one.
@@ -241,7 +254,7 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
             view.active.is_some() && release.timers.entered.is_some_and(|entered| now < after(entered, POLLING));
         return match (verdict.state, verdict.source) {
             (State::Old | State::Waiting, Source::Applier) | (State::Waiting, _) => (WaitingForSync, text),
-            (State::Old | State::Unknown, _) if is_early => {
+            (State::Old | State::Unknown, _) if is_early && !verdict.is_unconfirmable => {
                 (WaitingForSync, "the new version is committed to git, but has not appeared in the cluster yet".into())
             }
             (State::Old | State::Unknown, _) => {

@@ -42,7 +42,7 @@ pub(super) fn write(
     let mut obstacle = None;
     if let Some(pending) = record.pending.take() {
         let standing = standing(view, &record, &pending, goal.as_ref(), answer, now);
-        obstacle = settle(view, &mut record, pending, standing, answer);
+        obstacle = settle(view, &mut record, pending, standing, answer, now);
     }
     // The end of a pending release, and an abort, may change the goal. So each is recorded first.
     if let Some(answer) = answer.filter(|_| view.record.pending.is_none() && record.committed == view.record.committed)
@@ -160,6 +160,7 @@ fn settle(
     mut pending: Pending,
     standing: Standing,
     answer: Option<&Answer>,
+    now: Timestamp,
 ) -> Option<Obstacle> {
     // Its number and its branch mean nothing in another repository.
     if pending.repository.as_ref().is_some_and(|(url, branch)| *url != view.target.url || *branch != view.target.branch)
@@ -170,7 +171,7 @@ fn settle(
         pending.consent = eligibility::consent(view);
     }
     if let Some(answer) = answer {
-        note_answer(view, &mut pending, answer);
+        note_answer(view, &mut pending, answer, now);
     }
     let Some(event) = event(view, &pending.release, standing, answer) else {
         let obstacle = answer.and_then(|answer| answer.proposal.as_ref()).map(|it| waiting(view, record, &pending, it));
@@ -181,6 +182,9 @@ fn settle(
         record.pending = Some(pending);
         return obstacle.or(link.map(|link| waiting_for_merge(&link, None)));
     };
+    if let (Event::Arrived, Some(answer)) = (&event, answer) {
+        pending.release.forced = arrival::forced_merge(view, record, &pending, answer, now);
+    }
     let was_pushing = pending.release.phase == Phase::Pushing;
     let release = pending.release.after(event)?;
     match answer.filter(|_| release.phase == Phase::Syncing) {
@@ -193,7 +197,7 @@ fn settle(
     None
 }
 
-fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
+fn note_answer(view: &View, pending: &mut Pending, answer: &Answer, now: Timestamp) {
     let release = &mut pending.release;
     if let Some(baseline) = &answer.baseline {
         let revision = baseline.revision.clone().or(release.baseline.revision.take());
@@ -205,6 +209,10 @@ fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
         release.link = Some(proposal.request.url.clone());
         release.is_amended = forms::of(view).follows_git() && proposal.is_amended(pending.head.as_deref());
         release.is_draft = view.target.auto_merge && proposal.request.is_draft;
+        let head = &proposal.request.head;
+        if view.target.auto_merge && pending.head_seen.as_ref().is_none_or(|(seen, _)| seen != head) {
+            pending.head_seen = Some((head.clone(), now));
+        }
     } else if answer.host_fault.is_none() {
         release.link = Some(release::link_to(view, &answer.head));
     }
@@ -328,6 +336,8 @@ fn begin(
         branch: format!("konfidence/{}-{attempt}", goal.stage_vector.id),
         number: None,
         head: None,
+        head_seen: None,
+        generation: view.stage.metadata.generation,
         consent: eligibility::consent(view),
         release,
     });

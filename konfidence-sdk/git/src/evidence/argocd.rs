@@ -54,6 +54,17 @@ fn mentions(value: &Value, tag: &str) -> bool {
     !tag.is_empty() && value.to_string().split(is_gap).any(|word| word == tag)
 }
 
+/// Returns whether a failed hydration names the Application or its folder. All that share a branch fail with any one of them.
+fn is_about_own_manifests(hydration: &Value, application: &Body) -> bool {
+    let message = text(&hydration["message"]);
+    if let Some((_, rest)) = message.split_once("for app \"") {
+        return rest.starts_with(&format!("{}/{}\"", application.namespace(), application.name()));
+    }
+    let folder = text(&application.spec["sourceHydrator"]["drySource"]["path"]).trim_matches(['.', '/']);
+    let path = format!("<path to cached source>/{folder}");
+    !folder.is_empty() && message.split(&path).skip(1).any(|rest| rest.starts_with([' ', '/', '`', ':']))
+}
+
 /// Returns what keeps the Application from having applied the release.
 fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Option<(State, String)> {
     let operation = operation(application);
@@ -65,7 +76,7 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
     if let Some(hydration) =
         failed_hydration(application).filter(|_| !is_ours && check.has_fetched(object) != Some(true))
     {
-        let is_suspect = check.has_values(text(&hydration["drySHA"]));
+        let is_suspect = check.has_values(text(&hydration["drySHA"])) && is_about_own_manifests(hydration, application);
         let message = format!("Argo CD cannot hydrate {argo_application}{}", cause(hydration));
         return Some((if is_suspect { Applied } else { Old }, message));
     }

@@ -37,6 +37,12 @@ impl ReleaseCheck<'_> {
         })
     }
 
+    /// Returns whether one of the `new` components has no pod, or no workload has one.
+    pub(crate) fn is_scaled_to_zero(&self, new: &BTreeSet<String>, observed: &[Observed]) -> bool {
+        let idle = self.without_pods(self.release.changed.iter(), observed);
+        !idle.is_disjoint(new) || (!idle.is_empty() && services(observed).all(|workload| workload.pods.is_empty()))
+    }
+
     /// Returns those of `names` that have workloads with their version, of which none has a ready pod.
     pub(crate) fn without_pods<'n>(
         &self,

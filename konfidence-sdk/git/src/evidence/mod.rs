@@ -12,6 +12,7 @@
 //! | `images` | which workloads have a component's version |
 //! | `learning` | which image belongs to a field that names none |
 //! | `statuses` | versions that only an applier's status shows |
+//! | `rendered` | those of them that an Application or a Kustomization renders, or only passes on |
 //! | `health` | no rows, but whether a version's own pods fail, or have never existed |
 //! | `pods` | the rollouts and pods of the workloads, and whose fault a failure is |
 
@@ -21,6 +22,7 @@ mod health;
 mod images;
 pub(crate) mod learning;
 mod pods;
+mod rendered;
 mod statuses;
 #[cfg(test)]
 mod tests;
@@ -73,11 +75,13 @@ pub(crate) struct Row {
     pub(crate) text: String,
     /// A sentence about a pod that is slow to become ready. An applier only says that it waits.
     pub(crate) slow_pod: Option<String>,
+    /// Whether it stays unknown until the stage observes other objects (V79).
+    pub(crate) is_unconfirmable: bool,
 }
 
 impl Row {
     fn applier(state: State, text: String) -> Self {
-        Self { state, source: Source::Applier, component: None, text, slow_pod: None }
+        Self { state, source: Source::Applier, component: None, text, slow_pod: None, is_unconfirmable: false }
     }
 
     fn workload(state: State, text: String) -> Self {
@@ -128,8 +132,10 @@ impl<'a> ReleaseCheck<'a> {
         }
         for component in &self.components {
             let (mut rows, seen_in) = images::rows(self, component, &own);
-            if rows.is_empty() && component.is_changed && !self.has_run() {
+            if rows.is_empty() && component.is_changed {
                 rows = statuses::rows(self, component, &own);
+                // An earlier release of Konfidence may have taken a parent's sync for proof.
+                rows.retain(|row| !self.has_run() || row.is_unconfirmable);
             }
             let is_seen = rows.iter().any(|row| row.state == State::Running);
             if is_seen || self.release.seen_in.contains_key(component.name) {
@@ -233,7 +239,8 @@ pub(crate) fn judge(
         for row in table.rows.iter_mut().filter(|row| row.source == Source::Workload && !cluster.is_empty()) {
             row.text = format!("{}, {}", in_cluster(cluster).trim_start(), row.text);
         }
-        if release.is_adopted && release.required.is_empty() && table.seen_in.is_empty() {
+        let is_explained = table.rows.iter().any(|row| row.is_unconfirmable);
+        if release.is_adopted && release.required.is_empty() && table.seen_in.is_empty() && !is_explained {
             let text = format!(
                 "Konfidence finds none of the stage's versions from git in {object} or its workloads; in \
                  konfidence.yaml, set a field's `image` to the name of the image that the workloads run, or name the \
@@ -278,7 +285,7 @@ pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
     let is_shown = |name: &&String| {
         release.seen_in.contains_key(*name) || rows.iter().any(|row| row.component.as_ref() == Some(name))
     };
-    let unknown = |text| Row { state: State::Unknown, source: Source::Workload, component: None, text, slow_pod: None };
+    let unknown = |text| Row::workload(State::Unknown, text);
     let unseen = release.required.iter().filter(|name| !has_run && !is_shown(name)).map(|name| {
         unknown(format!(
             "no workload uses the component {name}; in konfidence.yaml, correct `image` on the component's field, or \

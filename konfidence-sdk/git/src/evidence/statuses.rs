@@ -3,29 +3,33 @@
 use std::collections::BTreeSet;
 
 use konfidence_types::git::GitField;
-use serde_json::Value;
 
 use super::images::Component;
-use super::{ReleaseCheck, Row, State, argocd, flux};
+use super::rendered::Applier;
+use super::{ReleaseCheck, Row, State, flux};
 use crate::fields;
 use crate::observe::kinds::Body;
-use crate::observe::{self, Kind, Observed, Sight, items, text};
+use crate::observe::{Kind, Observed, items, text};
 
 pub(super) fn rows(check: &ReleaseCheck<'_>, component: &Component<'_>, observed: &[&Observed]) -> Vec<Row> {
     let of_kind =
         |kind| observed.iter().filter(move |it| it.name.kind == kind).filter_map(|it| Some((*it, it.body.as_ref()?)));
     let releases: Vec<_> = of_kind(Kind::HelmRelease).collect();
     let mut rows = helm_releases(check, component, &releases);
-    rows.extend(of_kind(Kind::Application).filter_map(|(object, body)| application(check, component, object, body)));
+    let has_witness =
+        |object: &Observed| observed.iter().any(|other| !std::ptr::eq(*other, object) && other.installers().is_empty());
+    let applier = |object, body| Applier { check, component, object, body, has_witness: has_witness(object) };
+    rows.extend(of_kind(Kind::Application).filter_map(|(object, body)| applier(object, body).application()));
     if releases.is_empty() && rows.is_empty() {
-        rows.extend(
-            of_kind(Kind::Kustomization).filter_map(|(object, body)| kustomization(check, component, object, body)),
-        );
+        rows.extend(of_kind(Kind::Kustomization).filter_map(|(object, body)| applier(object, body).kustomization()));
+    }
+    if rows.iter().any(|row| !row.is_unconfirmable) {
+        rows.retain(|row| !row.is_unconfirmable);
     }
     rows.into_iter().map(|row| row.about(component)).collect()
 }
 
-fn applied(object: &Observed, component: &Component<'_>) -> Row {
+pub(super) fn applied(object: &Observed, component: &Component<'_>) -> Row {
     Row::applier(State::Running, format!("{} has applied {}", object.name, component.label()))
 }
 
@@ -34,7 +38,7 @@ fn chart_version(text: &str) -> String {
     text.trim_start_matches('v').split('@').next().unwrap_or_default().replace('_', "+")
 }
 
-fn is_same_chart_version(one: &str, other: &str) -> bool {
+pub(super) fn is_same_chart_version(one: &str, other: &str) -> bool {
     chart_version(one) == chart_version(other)
 }
 
@@ -53,51 +57,6 @@ fn has_installed(release: &Body, wanted: &str, has_new_attempt: bool) -> bool {
     };
     // The digest may take the place of the version's own metadata. Only an upgrade then shows the new version.
     [&*whole, version].contains(&&*wanted) || (has_new_attempt && wanted.split('+').next() == Some(version))
-}
-
-fn application(
-    check: &ReleaseCheck<'_>,
-    component: &Component<'_>,
-    object: &Observed,
-    application: &Body,
-) -> Option<Row> {
-    let sources = observe::argocd::sources(&application.spec);
-    // The Application renders the field's file itself, and does not get the value through a parent.
-    let renders = |field: &&GitField| {
-        let mut folders =
-            sources.iter().filter_map(|source| source["path"].as_str()).map(|it| it.trim_matches(['.', '/']));
-        object.revision(check.target).is_some()
-            && !observe::argocd::has_resource(application, "Application")
-            && folders.any(|folder| folder.is_empty() || field.file.starts_with(&format!("{folder}/")))
-    };
-    if component.image.is_some() {
-        // Before 3.2, Argo CD reports no image of a hook or a CronJob. A sync with the new values has applied both.
-        let synced = items(&observe::argocd::result(application)["resources"]);
-        let is_old_argo_cd = !synced.is_empty() && synced.iter().all(|resource| resource["images"].is_null());
-        let has_job = synced.iter().any(|resource| resource["kind"] == "CronJob" || resource["kind"] == "Job");
-        let has_synced =
-            argocd::is_our_sync(check, object, application) && observe::argocd::phase(application) == "Succeeded";
-        return (is_old_argo_cd && has_job && has_synced).then(|| applied(object, component));
-    }
-    let revision = |source: &Value| text(&source["targetRevision"]).to_owned();
-    let version = &component.version.tag;
-    if sources.iter().any(|source| is_same_chart_version(&revision(source), version))
-        || component.fields.iter().any(renders)
-    {
-        return Some(applied(object, component));
-    }
-    let replaced = fields::version_of(&check.target.fields, component.name, &check.release.replaced)?;
-    let is_other_charts = check.components.iter().any(|other| other.image.is_none() && other.version == replaced);
-    let is_old =
-        !is_other_charts && sources.iter().any(|source| is_same_chart_version(&revision(source), &replaced.tag));
-    is_old.then(|| {
-        let text = format!(
-            "{argo_application} has not received {version} from its parent Application yet",
-            argo_application = object.name,
-            version = component.label()
-        );
-        Row::applier(State::Old, text)
-    })
 }
 
 /// Returns the rows of each of a component's fields, because each may be in another HelmRelease.
@@ -168,35 +127,6 @@ fn by_new_attempts(check: &ReleaseCheck<'_>, component: &Component<'_>, releases
         Some((object, _)) => vec![flux::awaits_values(object, component)],
         None => upgraded.iter().map(|(object, _)| applied(object, component)).collect(),
     }
-}
-
-fn kustomization(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &Observed, body: &Body) -> Option<Row> {
-    if component.fields.iter().any(|field| fields::is_git_ref(field)) {
-        let has_applied = check.has_fetched(object) == Some(true)
-            && object.synced_revision(check.target) == object.revision(check.target);
-        return has_applied.then(|| applied(object, component));
-    }
-    if component.image.is_none() {
-        let revision = text(&body.status["lastAppliedRevision"]);
-        return is_same_chart_version(revision, &component.version.tag).then(|| applied(object, component));
-    }
-    let has_value = component.fields.iter().any(|field| flux::has(body, field, &check.release.values));
-    if object.sight == Sight::Pods || !(has_value || check.has_fetched(object) == Some(true)) {
-        return None;
-    }
-    let checks_health = body.spec["wait"] == true || !items(&body.spec["healthChecks"]).is_empty();
-    let has_helm_release = observe::flux::applied(body).any(|[_, kind, _, _]| kind == "HelmRelease");
-    if checks_health && !has_helm_release {
-        return Some(applied(object, component));
-    }
-    let remedy = "have an admin run `konfidence setup` so that Konfidence may read the pods, or set `wait: true` on \
-        the Kustomization, or list its workloads and HelmReleases under `flux` in konfidence.yaml";
-    let text = format!(
-        "the status of {kustomization} does not show whether {version} is running; {remedy}",
-        kustomization = object.name,
-        version = component.label()
-    );
-    Some(Row::applier(State::Unknown, text))
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ fn verdict_of(phase: Phase, rows: &[(Source, State)]) -> State {
         component: (index == 0 && *source == Workload).then(|| "web".into()),
         text: String::new(),
         slow_pod: None,
+        is_unconfirmable: false,
     };
     let release = Release { phase, required: ["web".into()].into(), ..Release::default() };
     verdict(&rows.iter().enumerate().map(row).collect::<Vec<_>>(), &release).state

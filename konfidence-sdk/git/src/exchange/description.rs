@@ -40,7 +40,7 @@ impl Exchange {
         let is_waiting = pending.release.phase == Phase::Proposing
             && is_open(&proposal.request)
             && answer.values != pending.release.values;
-        if !is_waiting || proposal.described.as_ref() == Some(&markdown) {
+        if !is_waiting || !reading.has_keys() || proposal.described.as_ref() == Some(&markdown) {
             return;
         }
         let remote = &self.question.remote;

@@ -62,7 +62,8 @@ impl Readings {
                 *history = VersionHistory { upstream, ..VersionHistory::clone(&reading.history) };
             }
         }
-        let fresh = self.configuration.as_ref().and_then(|reading| reading.comparison.clone());
+        // Without a comparison the stage lacks nothing, which ends what the recorded one has said about repositories.
+        let fresh = self.configuration.as_ref().map(|reading| reading.comparison.clone().unwrap_or_default());
         recorded.configuration.extend(fresh.map(|fresh| fresh.after(recorded.configuration.first())));
         recorded.fault = recorded.fault.or(self.fault.clone());
         recorded
@@ -234,7 +235,10 @@ impl Exchange {
         if let Some(sides) = &self.sides {
             let heads = self.head_of(git, &sides.source.remote, head).await.map(|source| [source, head.into()]);
             let last = last.and_then(|last| last.configuration.as_ref());
-            readings.configuration = Some(Box::pin(sides.read(git, heads, last)).await);
+            let reading = readings.configuration.insert(Box::pin(sides.read(git, heads, last)).await);
+            if reading.is_interrupted() {
+                readings.fault.get_or_insert(format!("the files of {} could not be compared", sides.source.stage));
+            }
         }
         readings
     }

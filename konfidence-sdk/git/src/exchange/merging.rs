@@ -2,23 +2,32 @@
 
 use std::time::Duration;
 
+use jiff::SignedDuration;
+use konfidence_sdk_core::clock::after;
+
 use super::proposal::{Content, Proposal};
 use super::turns::Claim;
 use super::{Exchange, Question, Turns};
 use crate::record::Pending;
 use crate::{Git, MergeOutcome, PullRequest, PullRequestState, RequiredChecks, fields};
 
+/// How long the checks of a new head get to start. Until then, our own status would count as all of them.
+const CHECKS_START: SignedDuration = SignedDuration::from_secs(30);
+/// How soon a merge is tried again while the host is busy, and how often before the usual polls take over.
+const BUSY_PAUSE: SignedDuration = SignedDuration::from_secs(3);
+const MAX_BUSY_RUNS: u32 = 20;
+
 impl Exchange {
     /// Asks for the merge of a pull request whose gates are open, and notes in `proposal` why that has not happened.
     pub(super) async fn merge(&self, git: &dyn Git, turns: &Turns, pending: &Pending, proposal: &mut Proposal) {
-        let request = &proposal.request;
+        let request = &proposal.request.clone();
         let claim = Claim { number: request.number, goes_back: pending.release.goes_back, now: self.now };
         proposal.remark = if request.is_draft {
             Some("the pull request is a draft; Konfidence merges it once it is marked as ready".into())
         } else if proposal.content != Some(Content::Release) {
             Some("someone else has pushed to the pull request, so merge it by hand".into())
         } else if self.is_still_allowed(git, pending, request).await == Some(true) {
-            self.merge_in_turn(git, turns, request, claim).await
+            self.merge_in_turn(git, turns, pending, proposal, claim).await
         } else {
             None
         };
@@ -39,8 +48,15 @@ impl Exchange {
     }
 
     /// Returns what the pull request waits for, unless it is merged.
-    async fn merge_in_turn(&self, git: &dyn Git, turns: &Turns, request: &PullRequest, claim: Claim) -> Option<String> {
-        let remote = &self.question.remote;
+    async fn merge_in_turn(
+        &self,
+        git: &dyn Git,
+        turns: &Turns,
+        pending: &Pending,
+        proposal: &mut Proposal,
+        claim: Claim,
+    ) -> Option<String> {
+        let (remote, request) = (&self.question.remote, &proposal.request);
         // It does not name the other one, so that the Stages of all that wait are not written after each merge.
         let in_line = || {
             Some(
@@ -52,9 +68,23 @@ impl Exchange {
         if turns.of(remote, |queue| queue.ahead_of(claim)).is_some() && !claim.goes_back {
             return in_line();
         }
+        let seen = pending.head_seen.as_ref().filter(|(head, _)| *head == request.head);
+        let checks_start = after(seen.map_or(self.now, |(_, time)| *time), CHECKS_START);
+        if self.now < checks_start && !claim.goes_back {
+            proposal.retry_at = Some(checks_start);
+            return Some("Konfidence gives the git host's checks 30 seconds to start before it merges".into());
+        }
+        let busy_runs = std::mem::take(&mut proposal.busy_runs);
         let checks = if claim.goes_back { RequiredChecks::OfTheHost } else { RequiredChecks::All };
         let obstacle = match git.try_merge(remote, request, checks).await {
             Ok(MergeOutcome::Merged) => None,
+            Ok(MergeOutcome::Busy) => {
+                proposal.busy_runs = busy_runs.saturating_add(1);
+                proposal.retry_at = (busy_runs < MAX_BUSY_RUNS).then(|| after(self.now, BUSY_PAUSE));
+                return Some(
+                    "the git host is still busy with a change of the branch, so Konfidence tries again".into(),
+                );
+            }
             Ok(MergeOutcome::Checking(why)) => {
                 turns.of(remote, |queue| _ = (claim.goes_back && queue.is_needed).then(|| queue.take(claim)));
                 return Some(format!("Konfidence merges the pull request once the git host allows it: {why}"));

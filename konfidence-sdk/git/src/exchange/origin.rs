@@ -37,13 +37,14 @@ impl Exchange {
         Some(Origin { commit: origin?, log, edited: self.edited_files(git, since, answer).await, merged_by: None })
     }
 
-    /// Asks the host who has merged another writer's versions into a later stage of an app (V54).
+    /// Asks the host who has merged our pull request, or another writer's versions into a later stage of an app (V54).
     pub(super) async fn merged_by(&self, git: &dyn Git, readings: &Readings) -> Option<String> {
-        let Question { remote, target, .. } = &self.question;
+        let Question { remote, target, pending, .. } = &self.question;
         let is_adopted = target.app.is_some() && named_by(target).is_some();
+        let is_ours = pending.as_ref().is_some_and(|pending| pending.number.is_some());
+        let is_asked = is_ours || (is_adopted && (target.pull_request || target.gate_all_pull_requests));
         // The history has the commit on the branch itself, which is the merge and not the commit that was merged.
-        let reading =
-            readings.own.as_ref().filter(|_| is_adopted && (target.pull_request || target.gate_all_pull_requests))?;
+        let reading = readings.own.as_ref().filter(|_| is_asked)?;
         git.merged_by(remote, &reading.history.commit).await.ok()?
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use konfidence_sdk_core::internal::eligibility::{Histories, objections};
 
 use super::{Exchange, Turns};
@@ -19,13 +20,17 @@ pub(crate) struct Proposal {
     /// `None`: that was not looked at.
     pub(super) content: Option<Content>,
     /// The status that its head is known to have.
-    shown: Option<GatesStatus>,
+    pub(crate) shown: Option<GatesStatus>,
     /// The list of configuration that its description is known to have.
     pub(super) described: Option<String>,
     /// Whether the host can lose that status while the head stays.
     may_lose_status: bool,
     /// Whether our other pull requests wait for this one (V51).
     pub(crate) has_turn: bool,
+    /// When its merge is worth another try, if that is before the next poll.
+    pub(crate) retry_at: Option<Timestamp>,
+    /// In how many runs in a row the host has been busy with other merges.
+    pub(super) busy_runs: u32,
     /// What a person should know while it waits.
     pub(crate) remark: Option<String>,
 }
@@ -56,7 +61,20 @@ impl Proposal {
 
     pub(crate) fn new(request: PullRequest) -> Self {
         let (is_deleted, pushed, content, shown, may_lose_status, has_turn, remark) = Default::default();
-        Self { request, is_deleted, pushed, content, shown, may_lose_status, has_turn, remark, described: None }
+        let (described, retry_at, busy_runs) = Default::default();
+        Self {
+            request,
+            is_deleted,
+            pushed,
+            content,
+            shown,
+            described,
+            may_lose_status,
+            has_turn,
+            retry_at,
+            busy_runs,
+            remark,
+        }
     }
 }
 
@@ -103,7 +121,8 @@ impl Exchange {
         let known = last.filter(|last| last.request.number == request.number && last.request.head == request.head);
         let (content, shown) = known.map(|last| (last.content, last.shown.clone())).unwrap_or_default();
         let described = known.and_then(|last| last.described.clone());
-        Proposal { content, shown, described, ..Proposal::new(request) }
+        let busy_runs = known.map_or(0, |last| last.busy_runs);
+        Proposal { content, shown, described, busy_runs, ..Proposal::new(request) }
     }
 
     /// Closes the pull request, if there is one.
@@ -111,6 +130,11 @@ impl Exchange {
         let remote = &self.question.remote;
         let request = git.pull_request(remote, &pending.branch, pending.number).await?;
         let proposal = request.map(|request| self.recalled(request));
+        // A person could reopen it, and would find the status that it had last.
+        if let Some(unmerged) = proposal.as_ref().filter(|it| it.request.state != PullRequestState::Merged) {
+            let status = GatesStatus::closed("Konfidence has withdrawn this pull request");
+            _ = git.show_status(remote, &unmerged.request, &status).await;
+        }
         if let Some(open) = proposal.as_ref().filter(|proposal| is_open(&proposal.request)) {
             git.close(remote, open.request.number).await?;
             if self.question.target.app.is_some()

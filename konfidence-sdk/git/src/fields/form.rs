@@ -49,13 +49,17 @@ pub(crate) fn text(field: &GitField) -> &str {
     field.value.as_deref().unwrap_or("{tag}")
 }
 
+/// Returns whether a field holds the version of a chart that its own file lists, so that the file's reader renders the chart.
+pub(crate) fn is_listed_chart(field: &GitField) -> bool {
+    let path = field.path.as_deref().unwrap_or_default();
+    ["dependencies[", "helmCharts["].iter().any(|list| path.starts_with(list)) && path.ends_with(".version")
+}
+
 /// Returns whether a field holds a chart's version. That of an OCI chart is a tag, and is known by its place.
 pub(crate) fn is_chart(field: &GitField) -> bool {
     let path = field.path.as_deref().unwrap_or_default();
-    let is_listed =
-        ["dependencies[", "helmCharts["].iter().any(|list| path.starts_with(list)) && path.ends_with(".version");
     let is_source = ["spec.chart.spec.version", "spec.ref.tag", "spec.ref.semver", "spec.ref.digest"].contains(&path);
-    text(field).contains("{version}") || is_listed || is_source || path.ends_with(".targetRevision")
+    text(field).contains("{version}") || is_listed_chart(field) || is_source || path.ends_with(".targetRevision")
 }
 
 /// Returns whether a field holds the digest of `component`.

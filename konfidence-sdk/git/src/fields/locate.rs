@@ -91,6 +91,12 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
     Ok(place)
 }
 
+/// Returns the only scalar at another `path` in the document of `field`.
+pub(super) fn scalar<'a>(field: &GitField, path: &str, text: &'a str) -> Option<&'a str> {
+    let [place] = &by_path(field, path, text).ok()?[..] else { return None };
+    Some(&text[place.span.clone()])
+}
+
 /// Returns the last word before each `marker` that ends a line.
 fn by_marker(marker: &str, text: &str) -> Vec<Place> {
     let ends_line = |(start, _): &(usize, &str)| {

@@ -7,12 +7,13 @@ pub(crate) mod owners;
 pub(crate) mod parsed;
 pub(crate) mod path;
 pub(crate) mod patterns;
+pub(crate) mod repository;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use form::{Form, is_chart, is_git_ref, is_pinned};
+pub(crate) use form::{Form, is_chart, is_git_ref, is_listed_chart, is_pinned};
 use konfidence_sdk_base::located::{self, Content, Node};
 use konfidence_types::git::{GitField, GitTarget};
 use locate::locate;

@@ -39,7 +39,7 @@ pub(crate) struct Source {
     pub(crate) is_connecting: bool,
     /// The places in git of the source, and of the stages before it.
     pub(crate) branches: Vec<Branch>,
-    /// For an app: the two stages whose configuration is compared. Unlike the rest, this is there before a version is promoted.
+    /// The two stages whose configuration is compared. Unlike the rest, this is there before a version is promoted.
     pub(crate) sides: Option<Arc<Sides>>,
     /// Why one of the branches is missing.
     pub(crate) fault: Option<String>,
@@ -126,7 +126,8 @@ fn sides(view: &View, grants: &Grants) -> Option<Sides> {
     let source = view.earlier_stages().next()?;
     Some(Sides {
         source_takes_keys_first: source.target.as_ref()?.flow.as_ref().is_some_and(|flow| flow.approve_configuration),
-        stage_specific: view.target.app.as_ref()?.stage_specific.clone(),
+        stage_specific: view.target.app.as_ref().map(|app| app.stage_specific.clone()).unwrap_or_default(),
+        compares_keys: view.target.app.is_some(),
         source: branch_of(source, grants).ok()?,
         target: Branch {
             stage: view.landscape.clone(),

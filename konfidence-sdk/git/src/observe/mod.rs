@@ -28,6 +28,9 @@ use workloads::{Workload, WorkloadName};
 use crate::fault::Fault;
 use crate::record::Before;
 
+/// The kinds of Argo CD and of the Flux Operator that generate appliers from a template.
+pub(crate) const GENERATORS: [&str; 2] = ["ApplicationSet", "ResourceSet"];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) enum Kind {
     Application,
@@ -164,6 +167,18 @@ impl Observed {
         let has_rollout = self.body.as_ref().is_some_and(|body| argocd::has_resource(body, "Rollout"));
         let pods_decide = self.sight == Sight::Pods && !self.workloads.is_empty() && !has_rollout;
         !pods_decide && self.neighbours.is_none() && self.before().health == crate::record::Health::Degraded
+    }
+
+    /// Returns the kinds among its objects that deploy something in turn. Its own status does not say whether that runs.
+    pub(crate) fn installers(&self) -> Vec<&str> {
+        let mut kinds: Vec<_> = match (&self.body, self.name.kind) {
+            (Some(body), Kind::Application) => argocd::resources(body).map(|it| text(&it["kind"])).collect(),
+            (Some(body), Kind::Kustomization) => flux::applied(body).map(|[_, kind, ..]| kind).collect(),
+            _ => Vec::new(),
+        };
+        kinds
+            .retain(|kind| GENERATORS.contains(kind) || ["Application", "HelmRelease", "Kustomization"].contains(kind));
+        kinds
     }
 
     /// Returns the namespace to which it deploys, if that is in this cluster.

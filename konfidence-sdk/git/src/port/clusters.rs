@@ -20,6 +20,11 @@ pub trait Clusters: Send + Sync + 'static {
         Err("this program does not implement `Clusters::git_repositories`".into())
     }
 
+    /// Does the same for Flux's `ArtifactGenerator` objects, if an object of Flux reads an `ExternalArtifact`. The default has none.
+    async fn artifact_generators(&self, _kubeconfig: Option<&str>) -> Result<Vec<Value>, String> {
+        Ok(Vec::new())
+    }
+
     /// Sends a merge patch to the object that its `metadata` names. That only shortens a wait, so a failure is not reported.
     async fn nudge(&self, _kubeconfig: &str, _kind: &ApiResource, _patch: &Value) {}
 }

@@ -112,4 +112,6 @@ pub enum MergeOutcome {
     Behind,
     /// Checks may still be running. The text says what the host has reported.
     Checking(String),
+    /// The host has not caught up with a change of the branch, such as another merge. That ends within seconds.
+    Busy,
 }

@@ -21,6 +21,10 @@ pub struct BranchRules {
     pub requires_signatures: Option<bool>,
     /// Why the token cannot merge, if it cannot.
     pub merge_obstacle: Option<Option<&'static str>>,
+    /// Whether the update of a pull request that is behind dismisses its reviews.
+    pub dismisses_reviews: bool,
+    /// Whether a skipped pipeline counts as successful. It cannot get the status.
+    pub passes_skipped_pipelines: bool,
     /// The permissions that the token lacks for pull requests.
     pub lacking_permissions: Option<Vec<&'static str>>,
 }
@@ -82,6 +86,13 @@ impl HostSetup<'_> {
                  change that on the git host, or remove `autoMerge`"
             )),
             None => NotChecked(format!("whether the git token may merge pull requests into the branch {branch}")),
+        }));
+        findings.extend(self.names(|it| it.auto_merge && rules.dismisses_reviews).map(|stages| {
+            Warning(format!(
+                "the branch {branch} takes only pull requests that are up to date, and has \"Dismiss stale approvals\" or \
+                 requires an approval of the last push, so each update of a pull request for {stages} needs a new review; \
+                 turn one of those settings off"
+            ))
         }));
         findings.extend(has_pull_requests.then(|| match rules.lacking_permissions.as_deref() {
             Some([]) => Fine("the git token may write pull requests and commit statuses".into()),
@@ -177,6 +188,10 @@ fn of_gates(rules: &BranchRules, target: &GitTarget, has_pull_requests: bool) ->
              requests, so all others are blocked; set `git.gateAllPullRequests: true`"
         )),
         _ if !has_pull_requests => return None,
+        Some(true) if rules.passes_skipped_pipelines => Warning(format!(
+            "a person can merge into the branch {branch} while a gate is closed, by skipping the pipeline; \
+             turn off \"Skipped pipelines are considered successful\" in GitLab"
+        )),
         Some(true) => Fine(format!(
             "a pull request cannot be merged into the branch {branch} while its status konfidence/gates \
              reports a closed gate"
@@ -208,6 +223,7 @@ mod tests {
             requires_signatures: Some(false),
             merge_obstacle: Some(None),
             lacking_permissions: Some(Vec::new()),
+            ..BranchRules::default()
         };
         change(&mut rules);
         let setup = HostSetup {
@@ -227,7 +243,15 @@ mod tests {
         let merged = json!({"pullRequest": true, "autoMerge": true});
         let for_all = json!({"pullRequest": true, "gateAllPullRequests": true});
         let with_author = json!({"author": "Bot <bot@example.com>"});
-        let table: [Row<'_>; 14] = [
+        let table: [Row<'_>; 17] = [
+            (&merged, false, |it| it.dismisses_reviews = true, "Dismiss stale approvals"),
+            (&for_all, false, |it| (it.requires_gates, it.dismisses_reviews) = (Some(true), true), "[]"),
+            (
+                &for_all,
+                false,
+                |it| (it.requires_gates, it.passes_skipped_pipelines) = (Some(true), true),
+                "by skipping",
+            ),
             (&direct, false, |_| {}, "[]"),
             (&direct, false, |it| it.forbids_push = Some(true), "[Broken(\"the branch main requires pull requests"),
             (

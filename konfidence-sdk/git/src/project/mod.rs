@@ -18,9 +18,11 @@ use appliers::Appliers;
 pub use config::Project;
 pub use hotfixes::{ReplacedHotfix, replaced_hotfixes};
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 pub use konfidence_sdk_core::internal::named::Choices;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::StoreError;
+use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GitAccess, GitTarget};
 pub use naming::named;
@@ -130,6 +132,12 @@ impl Project {
 /// Returns whether the admin's list lets a project read the pods in `namespace`.
 pub fn may_read_pods(allowed: &[GitAccess], namespace: &str) -> bool {
     allowed.iter().any(|access| access::may_read_pods(access, namespace))
+}
+
+/// Returns why nothing that `stage` observes can show whether its versions run, with the remedy (V79).
+#[doc(hidden)]
+pub fn why_unconfirmable(stage: &Stage) -> Option<String> {
+    Ledger::of(stage).entries.into_iter().next()?.unconfirmable
 }
 
 /// Returns what a rollback of the Stage of `deployment_target` leaves undone, or what will undo it.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::eligibility::Consent;
 use konfidence_sdk_core::internal::marks::apps::Adoption;
-use konfidence_sdk_core::internal::marks::ledger::Arrival;
+use konfidence_sdk_core::internal::marks::ledger::{Arrival, ForcedMerge};
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};
@@ -128,6 +128,9 @@ pub(crate) struct Release {
     pub(crate) timers: Timers,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) arrival: Option<Arrival>,
+    /// Its merge, if its pull request was held at the time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) forced: Option<ForcedMerge>,
 }
 
 impl Release {
@@ -210,6 +213,12 @@ pub(crate) struct Pending {
     pub(crate) number: Option<u64>,
     /// The commit that was pushed to that branch.
     pub(crate) head: Option<String>,
+    /// With `autoMerge`: the present head of its pull request, and when that was first seen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) head_seen: Option<(String, Timestamp)>,
+    /// The generation in which the Stage has asked for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) generation: Option<i64>,
     /// What people have decided about it. Its pull request may stay open after the Stage has got another promotion.
     #[serde(default)]
     pub(crate) consent: Consent,

@@ -89,6 +89,12 @@ fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, n
     }
     let serving = Serving::of(stage).ok().filter(|serving| serving.vector == vector && is_in_git);
     (run.has_run, run.since, run.outcome) = match (serving, entry.and_then(|entry| entry.active)) {
+        _ if entry.is_some_and(|entry| entry.unconfirmable.is_some()) => {
+            (false, None, "has not been confirmed to run".into())
+        }
+        (Some(_), _) if landscape_stage.ledger.is_scaled_to_zero => {
+            (entry.is_some_and(|entry| entry.without_pods.is_empty()), None, "is scaled to zero now".into())
+        }
         (Some(serving), _) => (true, Some(serving.since), format!("has run for {}", span(serving.since, now))),
         (_, Some((from, until))) => (true, Some(from), format!("ran for {} before it was replaced", span(from, until))),
         _ if reported(READY).is_some_and(|ready| ready.status == "Unknown") => {

@@ -23,7 +23,7 @@ pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &S
         return false;
     }
     if let Some(offer) = promotion.value(&OFFER).filter(|offer| offer.renews.is_some()) {
-        return offer.shown.is_some_and(|keys| keys.contains(FAILING));
+        return offer.has_shown(FAILING);
     }
     let undoes_hotfix =
         promotion.has(&OFFER) && !Ledger::of(target).hotfixes.is_empty() && InGit::of(target).entry(vector).is_some();

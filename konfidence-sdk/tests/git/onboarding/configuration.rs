@@ -12,16 +12,16 @@ use super::world::{Team, file, ready, story};
 use crate::host::remote;
 
 impl Team<'_> {
-    fn change(&self, folder: &str, values: &str) {
+    pub(super) fn change(&self, folder: &str, values: &str) {
         self.commit(folder, values);
         self.wait();
     }
 
-    fn review(&self) -> Review {
+    pub(super) fn review(&self) -> Review {
         ready(self.project.candidates("cart", "prod")).unwrap().remove(0)
     }
 
-    fn approve(&self) {
+    pub(super) fn approve(&self) {
         ready(self.project.approve(&self.review().promotion, &Request::by("anna"))).unwrap();
     }
 }
@@ -86,12 +86,15 @@ fn v42_v71_the_pull_request_follows_and_no_value_is_stored() {
         let description = || ready(team.git.description(&remote(), 1)).unwrap();
         team.set_up("pullRequest: true", |_| ());
         team.change("cart/dev", "tag: v2\nenv: [{name: Q, value: orders}]");
-        has(&description(), "* `env[name=Q].value`: `added orders`");
+        has(&description(), "* `env[name=Q].value`: `added`");
         let stored =
             json!([team.all::<Stage>(), team.all::<DeploymentTarget>(), team.all::<VectorPromotion>()]).to_string();
         assert!(stored.contains("env[name=Q]") && !stored.contains("orders"));
         ready(team.git.set_description(&remote(), 1, &format!("Ticket 7\n{}", description()))).unwrap();
         team.change("cart/dev", "tag: v2\nmemory: 1Gi");
-        assert_eq!(["Ticket 7", "`memory`", "name=Q"].map(|part| description().contains(part)), [true, true, false]);
+        assert_eq!(
+            ["Ticket 7", "`memory`: `added 1Gi`", "name=Q"].map(|part| description().contains(part)),
+            [true, true, false]
+        );
     });
 }

@@ -1,6 +1,7 @@
 //! The life of a project with apps: its set-up from one file, the apps that join, and its end.
 
 mod configuration;
+mod evidence;
 mod gates;
 mod released;
 mod world;

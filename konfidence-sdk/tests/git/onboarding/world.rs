@@ -1,8 +1,9 @@
 //! A team's repository and cluster in memory, under the real controllers, and an admin who uses only the SDK's public entry.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -10,10 +11,12 @@ use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::delivery::{self, Delivery};
+use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::{ClusterCache, Clusters, Git, GitReleases, MemoryGit, NewApps, Settings};
-use konfidence_sdk::kernel::Runner;
+use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::landscape::{self, Landscapes};
-use konfidence_sdk::policy::Policies;
+use konfidence_sdk::outgoing::{Request, Response};
+use konfidence_sdk::policy::{Checks, Policies};
 use konfidence_sdk::project::pushes::PushesError;
 use konfidence_sdk::project::{Project, ProjectError, SetupHost, SetupPlan, SetupRequest, TeardownHost};
 use konfidence_sdk::promotion::Promotions;
@@ -47,7 +50,23 @@ impl Clusters for OneCluster {
     }
 }
 
+/// The Unix times during which the application has errors.
+type Errors = Arc<Mutex<Vec<Range<i64>>>>;
+
+/// Answers a range query as Prometheus answers `rate(errors[1m])`.
+fn rate_of(errors: &Errors, request: &Request) -> Response {
+    let [start, end, step] = [1, 2, 3].map(|at| request.query[at].1.parse::<i64>().unwrap());
+    let sees = |time: i64| errors.lock().unwrap().iter().any(|errors| errors.start <= time && time - 60 < errors.end);
+    let times = (start..=end).step_by(step.try_into().unwrap());
+    let values: Value = times.map(|time| json!([time, u8::from(sees(time)).to_string()])).collect();
+    let data = json!({"resultType": "matrix", "result": [{"values": values}]});
+    Response::new(200, json!({"status": "success", "data": data}).to_string())
+}
+
 pub(super) struct Team<'a> {
+    pub(super) errors: Errors,
+    /// Returns further Applications at each sync.
+    pub(super) others: Cell<fn(&Team<'_>) -> Vec<Value>>,
     pub(super) project: Project<MemoryStore>,
     pub(super) git: Arc<MemoryGit>,
     /// The kind and the name of each role and binding.
@@ -82,6 +101,9 @@ pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl F
     }
     let releases =
         GitReleases::new(git.clone(), Settings::default()).with_cluster(store.clone()).with_clusters(cluster.clone());
+    let errors = Errors::default();
+    let measured = errors.clone();
+    let checks = Checks::new(Arc::new(move |request: &Request| Ok(rate_of(&measured, request))), "konfidence-system");
     macro_rules! runners {
         ($($name:ident = $reconciler:expr;)+) => {$(
             let $name = $reconciler.with_clock(clock.clone());
@@ -92,7 +114,7 @@ pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl F
         new_apps = NewApps::new(releases.clone()).over(store.clone());
         releases = releases.over(store.clone());
         promotions = Promotions::over(store.clone());
-        policies = Policies::over(store.clone());
+        policies = Reconciler::new(Policies::new(checks), Arc::new(store.clone()), clock.clone(), Arc::new(NoEvents));
         delivery = Delivery::over(store.clone(), delivery::Settings::default());
         landscapes = Landscapes::over(store.clone(), landscape::Settings::default());
     }
@@ -106,7 +128,18 @@ pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl F
     };
     let project = Project::open(store.clone(), "shop").with_clock(clock.clone());
     let (rbac, own_targets, applications) = Default::default();
-    let team = Team { project, git, rbac, own_targets, clock, cluster, applications, turn: RefCell::new(&mut turn) };
+    let team = Team {
+        errors,
+        others: Cell::new(|_| Vec::new()),
+        project,
+        git,
+        rbac,
+        own_targets,
+        clock,
+        cluster,
+        applications,
+        turn: RefCell::new(&mut turn),
+    };
     team.add("cart/dev", "tag: v1");
     team.add("cart/prod", "tag: v1");
     action(&team);
@@ -137,7 +170,8 @@ impl Team<'_> {
         self.deploy(folder);
     }
 
-    fn sync(&self) {
+    pub(super) fn sync(&self) {
+        self.others.get()(self).into_iter().for_each(|application| self.cluster.0.put("Application", application));
         for (name, folder) in &*self.applications.borrow() {
             let values = self.values(folder);
             let image =

@@ -181,3 +181,34 @@ fn v54_a_merge_past_a_gate_is_recorded_with_that_gate_and_who_merged() {
     let all: String = clearances.collect();
     assert!(all.contains("holidays") && all.contains("by anna (unverified), merged by carla"), "{all}");
 }
+
+#[test]
+fn v54_a_forced_merge_of_our_own_is_recorded_too() {
+    let expected =
+        r#"{"by":"git:carla","gates":["holidays"],"reason":"the pull request was merged on the git host although"#;
+    // Whether prod is frozen or staging crashes, whether the controllers restart before they see the merge, and the journal.
+    for (is_frozen, events, restarts, expected) in [
+        (true, &[][..], false, expected),
+        (true, &[], true, expected),
+        (
+            false,
+            &[Event::CrashStaging],
+            false,
+            r#"["konfidence/gates"],"reason":"the pull request was merged on the git host although the version is failing"#,
+        ),
+        (false, &[], true, "null"),
+    ] {
+        let world = World::restore(Start::named("prod waits for a merge").world());
+        is_frozen.then(|| world.give_prod(&freeze()));
+        world.play(events);
+        world.run(|running| {
+            running.settle().unwrap();
+            world.host.squash(&world.host.own_pull_requests()[0].0, Writer::Person);
+            (!restarts).then(|| running.settle().unwrap());
+        });
+        world.run(|running| running.settle()).unwrap();
+        let stage = json!(ready(world.policies().stage(&World::stage("prod"))).unwrap());
+        let journal = stage["metadata"]["annotations"]["konfidence.cloud/journal"].as_str().unwrap_or("null");
+        assert!(journal.contains(expected), "{journal}");
+    }
+}

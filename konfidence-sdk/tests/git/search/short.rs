@@ -210,6 +210,22 @@ fn v49_a_version_without_a_pod_waits_for_one_or_for_an_approval() {
 }
 
 #[test]
+fn v49_a_soak_counts_only_while_a_pod_runs() {
+    let world = story("prod waits for a freeze", &[], "1.0.0", "");
+    world.give_prod(&json!({"name": "soak", "servedIn": [{"landscape": "staging", "for": "1h"}]}));
+    let in_prod_after = |minutes| {
+        world.clock.advance(jiff::SignedDuration::from_mins(minutes));
+        world.run(|running| running.settle()).unwrap();
+        world.facts().present("prod").version.clone()
+    };
+    world.facts().cluster("staging").is_scaled_to_zero = true;
+    world.play(&[Open]);
+    assert!(in_prod_after(90) == "1.0.0" && world.told().contains("is scaled to zero"), "{}", world.told());
+    world.play(&[Recover]);
+    assert_eq!([in_prod_after(50), in_prod_after(10)], ["1.0.0", "1.1.0"]);
+}
+
+#[test]
 fn v7_the_revert_of_a_push_without_an_answer_stays() {
     story("prod waits for a freeze", &[LoseAnswer, Open, RevertProd], "1.0.0", "");
 }

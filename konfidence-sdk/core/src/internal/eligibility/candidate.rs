@@ -58,6 +58,8 @@ pub struct Settings {
 pub struct SourceHealth {
     pub failing: Option<(String, Option<Timestamp>)>,
     pub unreachable: Option<(String, Option<Timestamp>)>,
+    /// Why nothing that is observed there can show whether it runs.
+    pub unconfirmable: Option<String>,
     /// The components whose version no pod has run.
     pub without_pods: BTreeSet<String>,
 }
@@ -160,7 +162,9 @@ impl Candidate {
             Some(present) => present.to_owned(),
             None => ledger.entries.first()?.vector.clone(),
         };
-        let versions = Ledger::of(source).versions(vector)?;
+        let of_source = Ledger::of(source);
+        let versions = of_source.versions(vector)?;
+        let unconfirmable = of_source.entry(vector).and_then(|entry| entry.unconfirmable.clone());
         let present = Versions::in_name(&present_vector).or_else(|| ledger.present())?;
         let Purpose { origin, is_gated, requires_running_pod, without_pods, awaited_rollback } =
             purpose(&committed_changes(&present, &versions));
@@ -179,12 +183,13 @@ impl Candidate {
             lacks_votes: false,
             lost_cluster: None,
             awaited_rollback,
-            source: SourceHealth { failing: None, unreachable: None, without_pods },
+            source: SourceHealth { failing: None, unreachable: None, unconfirmable, without_pods },
             app: AppFacts::of(stage, Some(source), vector, false),
             consent: Consent::none(origin),
         };
         let earlier = vec![(source_name.into(), VersionHistory::of(source))];
-        Some((candidate, Histories { earlier, ..Histories::of_own(VersionHistory::of(stage)) }))
+        let configuration = Vec::from_iter(ledger.configuration);
+        Some((candidate, Histories { earlier, configuration, ..Histories::of_own(VersionHistory::of(stage)) }))
     }
 }
 
@@ -233,7 +238,8 @@ impl AppFacts {
 
 impl SourceHealth {
     /// For a vector that comes from no other stage.
-    pub const NO_SOURCE: Self = Self { failing: None, unreachable: None, without_pods: BTreeSet::new() };
+    pub const NO_SOURCE: Self =
+        Self { failing: None, unreachable: None, unconfirmable: None, without_pods: BTreeSet::new() };
 
     /// Returns what the earlier stages have recorded about `vector`. `ledgers` begins with that of the source.
     pub fn recorded(changes: &[Change], vector: &str, ledgers: &[&Ledger], conditions: &[Condition]) -> Self {
@@ -253,6 +259,7 @@ impl SourceHealth {
         Self {
             failing: failing.and_then(|entry| entry.failure.clone()).map(|it| (it.cause, Some(it.since))),
             unreachable: unknown.map(|ready| (ready.message.clone(), Some(ready.last_transition_time.0))),
+            unconfirmable: own.and_then(|entry| entry.unconfirmable.clone()),
             without_pods,
         }
     }

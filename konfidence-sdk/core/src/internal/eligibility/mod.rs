@@ -21,10 +21,13 @@ pub use candidate::{AppFacts, Candidate, Histories, Place, Settings, SourceHealt
 pub use consent::{Consent, Origin};
 pub use history::withdrawals;
 
-use super::versions::{Change, committed_changes};
+use super::marks::configuration::Move;
+use super::versions::{Change, committed_changes, tag};
 
 /// The key of the objection that a version fails in its source. Only a comment that names the version lifts it (V25).
 pub const FAILING: &str = "failing";
+/// The key of the objection that nothing can show whether a version runs in its source (V79).
+pub const UNCONFIRMABLE: &str = "unconfirmable";
 
 /// What follows from an objection, from the mildest to the most final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,6 +86,7 @@ pub fn objections(candidate: &Candidate, histories: &Histories) -> Vec<Objection
         all.extend(history::of_changes(candidate, histories, &changes));
         all.extend(of_source(candidate, &changes));
         all.extend(of_configuration(candidate, histories));
+        all.extend(changes.iter().filter_map(|change| of_repository(candidate, histories, change)));
     }
     all.sort_by_key(|objection| std::cmp::Reverse(objection.effect));
     all
@@ -119,13 +123,28 @@ fn of_configuration(candidate: &Candidate, histories: &Histories) -> Option<Obje
     })
 }
 
-/// Holds a version that fails in its source, cannot be seen there, or has never had a pod (V46, V49).
+/// Holds a version that the stage would take from a repository which its source has left (V80).
+fn of_repository(candidate: &Candidate, histories: &Histories, change: &Change) -> Option<Objection> {
+    let comparison = histories.configuration.last()?;
+    let Move { component, version, in_source, in_stage } = (comparison.moves.iter())
+        .find(|it| it.component == change.component && change.to.as_deref().map(tag) == Some(&it.version))?;
+    let key = format!("repository:{component}={in_source},{in_stage}");
+    let [new, old] = [in_source, in_stage].map(|it| if it.is_empty() { "the default repository" } else { it });
+    let text = format!(
+        "{source} takes {component} {version} from {new}, but {stage} would take it from {old}, since only the version is promoted",
+        source = comparison.source,
+        stage = candidate.stage
+    );
+    (!candidate.consent.covers(&key)).then(|| Objection::new(Effect::Held, text).with_key(key))
+}
+
+/// Holds a version that fails in its source, cannot be seen there, or has never had a pod (V46, V49, V79).
 fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
     let Candidate { settings, consent, .. } = candidate;
     let Some(source) = &settings.source else { return Vec::new() };
     let mut all = Vec::new();
     let mut hold = |key: &str, text: String| all.push(Objection::new(Effect::Held, text).with_key(key));
-    let SourceHealth { failing, unreachable, without_pods } = &candidate.source;
+    let SourceHealth { failing, unreachable, unconfirmable, without_pods } = &candidate.source;
     if let Some((cause, since)) = failing
         && !(consent.names_version && consent.covers_state(FAILING, *since))
     {
@@ -135,6 +154,12 @@ fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
         && !consent.covers_state("unreachable", *since)
     {
         hold("unreachable", format!("the version's health in {source} is unknown: {cause}"));
+    }
+    if let Some(cause) = unconfirmable
+        && !consent.covers(UNCONFIRMABLE)
+        && consent.origin != Origin::Person
+    {
+        hold(UNCONFIRMABLE, format!("nothing confirms that the version runs in {source}: {cause}"));
     }
     let never_run = changes.iter().find(|change| without_pods.contains(&change.component));
     if let Some(Change { component, to: Some(version), .. }) = never_run

@@ -80,6 +80,10 @@ fn compare(present: &[Part<'_>], next: &[Part<'_>]) -> Option<Ordering> {
                 {
                     return None;
                 }
+                // `1.11` usually moves on to each `1.11.x`, so it is not what has run as `1.11.0`.
+                if new.len() < old.len() && compare_numbers(new, old).is_eq() {
+                    return None;
+                }
                 order = order.then(compare_numbers(new, old));
             }
             _ => return None,
@@ -102,6 +106,10 @@ fn order_of(present: &str, next: &str) -> Option<Ordering> {
     compare(&present, &next).or_else(as_release)
 }
 
+fn drops_a_number(present: &[Part<'_>], next: &[Part<'_>]) -> bool {
+    matches!((present, next), ([Part::Numbers(old), ..], [Part::Numbers(new), ..]) if new.len() < old.len() && old.starts_with(new))
+}
+
 /// Returns whether the two tags alone show that `next` is the later one.
 pub fn is_higher(present: &str, next: &str) -> bool {
     order_of(present, next) == Some(Ordering::Greater)
@@ -112,6 +120,9 @@ pub fn against_change(name: &str, present: &str, next: &str) -> Option<String> {
     match order_of(present, next) {
         Some(Ordering::Less) => Some(format!("{name} {next} is lower than the current version, {present}")),
         Some(_) => None,
+        None if drops_a_number(&parse(present), &parse(next)) => Some(format!(
+            "{name} {next} only drops a number of the current version, {present}, so it may be a tag that moves"
+        )),
         None if matches!(parse(present)[..], [Part::Numbers(_)]) => {
             Some(format!("{name} {next} is not a plain release number like the current version, {present}"))
         }
@@ -133,13 +144,17 @@ mod tests {
             ("lower", "main-4f2a9c1-1798884000>main-9b1c2d3-1798880000 7.1-alpine3.18>7.1-alpine3.9"),
             ("lower", "123456789012345678901234567890>123456789012345678901234567889 20270201T0900>20270129T1015"),
             ("not a plain release", "v174>4f2a9c1 v174>9472011 1.2.0>1.3.0-rc1 1.2.0>1.2.1-fix-cart 1.2.0>pr-45"),
+            ("only drops a number", "1.11.0>1.11 v1.11.0>v1 1.0.0>1.0 7.1.0-alpine>7.1-alpine 1.3.0-rc1>1.3"),
             ("not a plain release", "1.2.0>latest 1.2.0>83 1.2.0>é"),
             (
                 "different tag format",
                 "4f2a9c1>latest latest>1.2.0 main-4f2a9c1>cart-9b1c2d3 7.1-alpine>7.2 pr-45>1.2.0",
             ),
             ("different tag format", "1.3.0-rc1>latest 1.3.0-rc1-alpine>1.3.0 4f2a9c1>83"),
-            ("nothing", "v21>v174 1.2>v1.3.0 9f2a9c1>1a2b3c4 sha-9f2a9c1>sha-1a2b3c4 7.1-alpine>7.2-alpine"),
+            (
+                "nothing",
+                "v21>v174 1.2>v1.3.0 1.11>1.11.0 1.11.2>1.12 9f2a9c1>1a2b3c4 sha-9f2a9c1>sha-1a2b3c4 7.1-alpine>7.2-alpine",
+            ),
             ("nothing", "1.3.0-rc1>1.3.0 1.3.0-rc1>1.3.0-rc2 1.3.0-rc.1-alpine>1.3.0-alpine 2027-01-29>2027-02-01"),
             ("nothing", "1.4.0-3-g9b1c2d3>1.4.0-12-g1234567 main-9f2a9c1-1798880000>main-1234567-1798884000"),
             (

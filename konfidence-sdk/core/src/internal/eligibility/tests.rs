@@ -4,6 +4,7 @@ use jiff::Timestamp;
 
 use super::Effect::{Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, WaitsForRollback, Withdrawn};
 use super::*;
+use crate::internal::marks::configuration::Comparison;
 use crate::internal::marks::version_history::VersionHistory;
 use crate::internal::versions::Versions;
 
@@ -65,6 +66,12 @@ impl Case {
         self.candidate.source.failing = Some(("CrashLoopBackOff".into(), at(second)));
     }
 
+    fn move_to(&mut self, repository: &str) {
+        let (component, version) = ("web".into(), "2".into());
+        let moves = vec![Move { component, version, in_source: repository.into(), in_stage: "old/web".into() }];
+        self.histories.configuration = vec![Comparison { source: "staging".into(), moves, ..Comparison::default() }];
+    }
+
     /// A person approves at second 10, and is shown what speaks against the candidate at this moment.
     fn approve(&mut self) {
         let shown = objections(&self.candidate, &self.histories).into_iter().filter_map(|objection| objection.key);
@@ -79,12 +86,14 @@ impl Case {
 }
 
 /// What has happened, its effect and its text, and whether a plain approval that is shown this lets the version pass.
-const CAUSES: [(Change, Effect, &str, bool); 18] = [
+const CAUSES: [(Change, Effect, &str, bool); 20] = [
     (|it| it.candidate.is_gated = true, WaitsForGates, "a gate of prod is closed", false),
     (|it| it.candidate.lost_cluster = Some("eu is down".into()), WaitsForCluster, "eu is down", false),
     (|it| it.candidate.awaited_rollback = Some("it goes first".into()), WaitsForRollback, "it goes first", false),
     (|it| it.fail_since(5), Held, "is failing in staging: CrashLoopBackOff", false),
     (|it| it.candidate.source.unreachable = Some(("timeout".into(), at(5))), Held, "in staging is unknown", true),
+    (|it| it.candidate.source.unconfirmable = Some("a parent".into()), Held, "runs in staging: a parent", true),
+    (|it| it.move_to("new/web"), Held, "staging takes web 2 from new/web, but prod would take it from old/web", true),
     (|it| it.histories.fault = Some("timeout".into()), Held, "version history cannot be read from git", true),
     (
         |it| {
@@ -136,7 +145,8 @@ fn v47_only_the_gates_hold_a_revert_or_a_rollback() {
 #[test]
 fn v47_an_approval_does_not_cover_what_happens_later() {
     // What the approver was shown, and what has happened afterwards.
-    let cases: [(Change, Change); 6] = [
+    let cases: [(Change, Change); 7] = [
+        (|it| it.move_to("new/web"), |it| it.move_to("third/web")),
         (|_| {}, |it| it.fail_since(11)),
         (|_| {}, |it| it.candidate.source.unreachable = Some(("timeout".into(), at(11)))),
         (|_| {}, |it| it.log("dev", "121")),

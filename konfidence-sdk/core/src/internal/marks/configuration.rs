@@ -67,12 +67,26 @@ pub struct Comparison {
     /// Why keys may be missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gap: Option<String>,
+    /// The versions that the source runs from another repository than before, and that the stage would take from its old one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub moves: Vec<Move>,
     /// The commits that have the source's old values, its new ones, and the stage's own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commits: Option<[String; 3]>,
     /// Since when the Stage has shown all of these keys. `None`: it does not show them yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Timestamp>,
+}
+
+/// A version whose image or chart the source takes from a new repository (V80).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Move {
+    pub component: String,
+    pub version: String,
+    /// The repositories in the source and in the next stage. One is empty if its file names none.
+    pub in_source: String,
+    pub in_stage: String,
 }
 
 /// Returns a short name for some versions.

@@ -48,6 +48,10 @@ impl Offer {
         }
     }
 
+    pub fn has_shown(&self, key: &str) -> bool {
+        self.shown.as_ref().is_some_and(|keys| keys.contains(key))
+    }
+
     /// Returns whether an approver of `other` would decide about the same. The wording of a cause may have changed.
     pub fn asks_the_same(&self, other: &Self) -> bool {
         self.replaces == other.replaces && self.shown == other.shown && self.renews == other.renews

@@ -105,6 +105,11 @@ impl Journal {
         }
     }
 
+    /// Returns whether this attempt has an override that says as much as `used`.
+    pub fn has_override(&self, used: &ReleaseOverride) -> bool {
+        self.of_attempt().any(|known| matches!(known, Decision::Overridden(known) if includes(known, used)))
+    }
+
     /// Notes an abort or a retry. Users write these themselves, and cannot write the journal.
     pub fn note_abort(&mut self, stage: &Stage, now: Timestamp) {
         if let Some(abort) = Abort::of(stage, &stage.spec.vector) {

@@ -41,6 +41,18 @@ pub struct Ledger {
     /// Whether the vector that the Stage asks for waits for a rollback, here or in an earlier stage (V76).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_rollback: bool,
+    /// When the first entry was seen to come into git. `None`: git had it at the set-up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub committed_at: Option<Timestamp>,
+    /// With `requireRunningPod`: whether no pod runs the first entry now, so that no soak counts (V49).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_scaled_to_zero: bool,
+    /// When that has last ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scaled_up_at: Option<Timestamp>,
+    /// The merge that has brought the first entry, if its pull request was held (V54). Policy enters it into the journal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forced: Option<ForcedMerge>,
     /// The versions of the assembled vectors among the entries, and of the one that the Stage asks for.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub assembled: BTreeMap<String, Versions>,
@@ -83,6 +95,9 @@ pub struct Entry {
     /// The components whose workloads have had no pod of this version, because they are scaled to zero.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub without_pods: BTreeSet<String>,
+    /// Why none of the observed objects can show whether it runs. Only an approval then lets it into the next stage (V79).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unconfirmable: Option<String>,
     /// What [`Ledger::hotfixes`] was with it, for a rollback to it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub hotfixes: BTreeSet<String>,
@@ -97,6 +112,20 @@ pub struct Overtaken {
     /// If it is a rollback: the vector that it leaves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left: Option<String>,
+}
+
+/// The merge of one of our pull requests whose status was closed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ForcedMerge {
+    /// The generation in which the Stage asked for the vector.
+    pub generation: i64,
+    pub vector: String,
+    /// The account on the git host. `None`: the host has not named one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// What held it.
+    pub hold: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

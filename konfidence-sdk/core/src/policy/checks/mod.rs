@@ -5,6 +5,7 @@
 
 mod http;
 mod job;
+mod lookback;
 mod presets;
 mod probes;
 mod prometheus;
@@ -93,6 +94,9 @@ pub struct Reading {
     /// Whether it is inconclusive because its server, its query or its requests tell nothing about the vector.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_evidence: bool,
+    /// By how many seconds the check begins later, because its query still saw the previous version (G67).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) postponed_by: Option<i64>,
 }
 
 impl Reading {
@@ -157,6 +161,8 @@ pub(super) struct Run {
     pub(super) destinations: Vec<String>,
     /// The namespace and the owner of its Jobs.
     pub(super) owner: (String, OwnerReference),
+    /// Through git: when the vector was committed, and when its workloads had rolled out.
+    pub(super) release: Option<[Timestamp; 2]>,
     /// Whether its requests become rarer with time, because it may last until a user acts.
     pub(super) slows_down: bool,
 }

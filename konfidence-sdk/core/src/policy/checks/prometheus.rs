@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_types::policy::{Outcome, PrometheusCheck};
 use serde_json::Value;
 
-use super::{Reading, Run, presets};
+use super::{Reading, Run, lookback, presets};
 use crate::clock::after;
 use crate::condition::{cut, to_the_second};
 use crate::outgoing::{Destination, Outgoing, Request, Response};
@@ -69,6 +69,27 @@ async fn query(
     values(&response, server).map_err(if response.status == 400 { Unmeasured::Invalid } else { Unmeasured::Unanswered })
 }
 
+fn is_beyond(value: f64, (min, max): (Option<f64>, Option<f64>)) -> bool {
+    min.is_some_and(|min| value < min) || max.is_some_and(|max| value > max)
+}
+
+/// Returns by how many seconds the first value is postponed, if the query has failed before the release and still sees that.
+async fn postponement(outgoing: &dyn Outgoing, run: &Run, check: &PrometheusCheck) -> Result<Option<i64>, String> {
+    let (Some([committed, rolled_out]), Some(text)) = (run.release, &check.query) else { return Ok(None) };
+    let (range, step) = (lookback::of(text), interval(run, check).as_secs());
+    let wait = rolled_out.as_second() + range + step - start(run, check).as_second();
+    if range == 0 || wait <= 0 {
+        return Ok(None);
+    }
+    let end = committed.as_second();
+    let limits = limits(check)?;
+    match query(outgoing, &check.server, run.fill(text), [end - range / step * step, end, step]).await {
+        Ok(before) => Ok(before.series.iter().flatten().any(|(_, value)| is_beyond(*value, limits)).then_some(wait)),
+        Err(Unmeasured::Invalid(_)) => Ok(None),
+        Err(Unmeasured::Unanswered(why)) => Err(why),
+    }
+}
+
 /// Returns the verdict on the values until `now`, or why there is none.
 pub(super) async fn measure(
     outgoing: &dyn Outgoing,
@@ -76,12 +97,32 @@ pub(super) async fn measure(
     check: &PrometheusCheck,
     now: Timestamp,
 ) -> Result<Reading, String> {
-    let (start, step) = (start(run, check).as_second(), interval(run, check).as_secs());
+    let postponed_by = postponement(outgoing, run, check).await?;
+    let start = after(start(run, check), SignedDuration::from_secs(postponed_by.unwrap_or(0)));
+    let reading = if postponed_by.is_some() && now < start {
+        Reading::inconclusive(format!(
+            "the query already failed before this release, so the check begins at {start}, \
+             when the query no longer sees the previous version"
+        ))
+    } else {
+        measure_from(outgoing, run, check, start.as_second(), now).await.unwrap_or_else(Reading::without_evidence)
+    };
+    Ok(Reading { postponed_by, ..reading })
+}
+
+async fn measure_from(
+    outgoing: &dyn Outgoing,
+    run: &Run,
+    check: &PrometheusCheck,
+    start: i64,
+    now: Timestamp,
+) -> Result<Reading, String> {
+    let step = interval(run, check).as_secs();
     let (begin, end) = (start - step, now.as_second().min(start + step * MAX_VALUES));
     let preset = check.preset.map(|it| presets::Queries::of(it, run, begin)).transpose()?;
     let text = check.query.clone().or_else(|| preset.as_ref().map(presets::Queries::value)).unwrap_or_default();
     let reading = match query(outgoing, &check.server, run.fill(&text), [start, end, step]).await {
-        Ok(values) => judge(run, check, values, [start, end, step])?,
+        Ok(values) => judge(run, check, values, [end, step])?,
         // Users are not left with an unwatched vector until the timeout.
         Err(Unmeasured::Invalid(why)) => return Ok(Reading::new(Outcome::Failed, why)),
         Err(Unmeasured::Unanswered(why)) => return Err(why),
@@ -99,16 +140,16 @@ pub(super) async fn measure(
 }
 
 /// Bad values count whatever else is wrong with the answer. Good ones count only in one complete series.
-fn judge(run: &Run, check: &PrometheusCheck, answer: Values, [start, end, step]: [i64; 3]) -> Result<Reading, String> {
+fn judge(run: &Run, check: &PrometheusCheck, answer: Values, [end, step]: [i64; 2]) -> Result<Reading, String> {
     let (min, max) = limits(check)?;
-    let is_bad = |value: f64| min.is_some_and(|min| value < min) || max.is_some_and(|max| value > max);
+    let is_bad = |value: f64| is_beyond(value, (min, max));
     let mut values: Vec<_> =
         answer.series.into_iter().flatten().filter(|(_, it)| it.is_finite() || is_bad(*it)).collect();
     values.sort_by_key(|(time, value)| (*time, !is_bad(*value)));
     values.dedup_by_key(|(time, _)| *time);
     let mut bad = values.iter().map(|(_, value)| *value).filter(|value| is_bad(*value));
     // A value that is missing is made up for by a later one, so gaps prolong the run.
-    let needed = usize::try_from((run.end().as_second() - start) / step + 1).unwrap_or(1);
+    let needed = usize::try_from((run.end().as_second() - start(run, check).as_second()) / step + 1).unwrap_or(1);
     let recent = values.last().filter(|(time, _)| *time > end - step);
     let reading = match (bad.nth(usize::try_from(check.failure_limit.unwrap_or(0)).unwrap_or(0)), answer.doubt, recent)
     {

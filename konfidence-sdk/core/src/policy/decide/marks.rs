@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use konfidence_types::history::ReleaseOverride;
+
 use super::{Checked, Rules};
 use crate::clock::after;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
+use crate::internal::marks::ledger::{ForcedMerge, Ledger};
 use crate::internal::marks::remote::ATTENDED;
 use crate::internal::marks::{
     ALLOWANCE, Acceptance, GUARDED, MARK, Mark, Marked, OVERTAKEN_ALLOWANCE, RECALLED, UNPROVEN, is_rolled_back,
@@ -81,20 +84,39 @@ impl Rules<'_> {
         of_policies.filter(|(_, names)| !names.is_empty()).collect()
     }
 
-    /// Copies an acceptance into the journal, which its author cannot write. A Stage needs no policy for that (D101).
+    /// Copies an acceptance (D101) and a forced merge (V54) into the journal. A Stage needs no policy for that.
     #[allow(clippy::unnecessary_wraps, reason = "all families have one type")]
     pub(super) fn record_acceptance(&mut self) -> Checked {
         let stage = &*self.view.stage;
-        if Acceptance::of(stage).is_none() {
-            return Ok(());
-        }
-        let mut journal = Journal::of(stage);
-        journal.note_acceptance(stage, self.now);
+        let journal = match Ledger::of(stage).forced {
+            Some(merge) => self.with_forced_merge(&merge),
+            None if Acceptance::of(stage).is_none() => return Ok(()),
+            None => {
+                let mut journal = Journal::of(stage);
+                journal.note_acceptance(stage, self.now);
+                journal
+            }
+        };
         if journal.entries() != stage.value(&JOURNAL).as_ref() {
             let write = Write::edit(stage, |stage| stage.put(&JOURNAL, journal.entries()));
             self.plan.push(Step::write(Action::RecordAcceptance, write));
         }
         Ok(())
+    }
+
+    /// Returns the journal with `merge` as an override of the gates that are closed when it is first seen.
+    fn with_forced_merge(&self, merge: &ForcedMerge) -> Journal {
+        let mut journal = Journal::about(&*self.view.stage, merge.generation, &merge.vector);
+        let account = merge.by.as_deref().unwrap_or("unknown");
+        let mut used = ReleaseOverride::default();
+        used.by = format!("git:{account}");
+        used.reason = format!("the pull request was merged on the git host although {}", merge.hold);
+        if !journal.has_override(&used) {
+            used.gates = self.gates.closed_at_merge(&merge.vector);
+            used.gates.extend(used.gates.is_empty().then(|| "konfidence/gates".into()));
+            journal.note(Decision::Overridden(used), self.now);
+        }
+        journal
     }
 
     /// G26. The write is conditional, so it succeeds only if the Stage has served without a break until now.
@@ -103,19 +125,18 @@ impl Rules<'_> {
         let stage = &*self.view.stage;
         let stored = stage.value(&SERVED).unwrap_or_default();
         let mut served = stored.clone();
-        if let Ok(serving) = Serving::of(stage) {
-            for time in &self.view.wanted_times {
-                let end = after(serving.since, time.as_signed_duration());
-                if served.iter().any(|(vector, reached)| *vector == serving.vector && reached >= time) {
-                    continue;
-                }
-                if self.now < end {
-                    self.plan.wake_at(end);
-                    break;
-                }
-                served.retain(|(vector, _)| *vector != serving.vector);
-                served.insert(0, (serving.vector.clone(), *time));
+        for time in &self.view.wanted_times {
+            let Ok(serving) = Serving::for_soak(stage, *time) else { break };
+            let end = after(serving.since, time.as_signed_duration());
+            if served.iter().any(|(vector, reached)| *vector == serving.vector && reached >= time) {
+                continue;
             }
+            if self.now < end {
+                self.plan.wake_at(end);
+                break;
+            }
+            served.retain(|(vector, _)| *vector != serving.vector);
+            served.insert(0, (serving.vector, *time));
         }
         served.retain(|(vector, _)| !is_rolled_back(stage, vector));
         served.truncate(MAX_SERVED);

@@ -2,7 +2,7 @@
 //!
 //! | file | decides |
 //! |---|---|
-//! | `marks` | the mark (G2), and the records of what the Stage has served (G26) and of an acceptance (D101) |
+//! | `marks` | the mark (G2), and the records of what the Stage has served (G26), of an acceptance (D101) and of a forced merge (V54) |
 //! | `rollout`, `step` | the allowance, the steps and the abort (G24, G40 to G46) |
 //! | `watch` | the checks after the commit, and the recall (G53, G54) |
 //! | `clearance` | which promotion may start (G5) |

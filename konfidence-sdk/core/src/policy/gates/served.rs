@@ -46,7 +46,7 @@ impl Gates<'_> {
             return GateState::open(GateKind::ServedIn, format!("{name} has served it{time}"));
         }
         let is_starved = history.iter().skip(1).take(OUTPACED).filter(|it| !has_served(it)).count() == OUTPACED;
-        let verdict = match Serving::of(stage) {
+        let verdict = match Serving::for_soak(stage, duration) {
             Ok(serving) if serving.vector == vector => {
                 let end = after(serving.since, duration.as_signed_duration());
                 GateState { until: Some(end), ..closed("Soaking", &format!("has to serve it until {end:.0}")) }

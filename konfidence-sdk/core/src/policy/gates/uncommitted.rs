@@ -50,18 +50,33 @@ impl<'a> Gates<'a> {
 
     /// Returns the release whose pull request has stayed open although the Stage asks for a newer vector.
     pub(in crate::policy) fn overtaken(&self) -> Option<Uncommitted<'a>> {
-        let view = self.view;
-        let overtaken = Ledger::of(&*view.stage).overtaken.filter(|overtaken| overtaken.id != view.id())?;
-        let promotion = view.promotions.iter().map(|promotion| &**promotion).find(|promotion| {
-            promotion.spec.vector == overtaken.vector
-                && outcome(promotion) == Some(SucceededReason::PromotionSucceeded.as_str())
-        });
-        let attempt = promotion.and_then(ResourceExt::uid).unwrap_or_else(|| overtaken.id.clone());
+        let overtaken = Ledger::of(&*self.view.stage).overtaken.filter(|overtaken| overtaken.id != self.view.id())?;
+        Some(self.of_started(overtaken.id, overtaken.vector, overtaken.left.is_some()))
+    }
+
+    /// Returns the names of the gates that would hold `vector`, which a person has merged.
+    pub(in crate::policy) fn closed_at_merge(&self, vector: &str) -> Vec<String> {
+        let stage = &*self.view.stage;
+        let goes_back = self.started_by(vector).is_some_and(|it| is_rollback(it, stage, &vector_history(stage)));
+        let gates = self.of_started(String::new(), vector.into(), goes_back).gates;
+        gates.into_iter().filter(|gate| !gate.passes()).map(|gate| gate.name).collect()
+    }
+
+    /// Returns the newest promotion that has written `vector`.
+    fn started_by(&self, vector: &str) -> Option<&'a VectorPromotion> {
+        self.view.promotions.iter().map(|promotion| &**promotion).find(|promotion| {
+            promotion.spec.vector == vector && outcome(promotion) == Some(SucceededReason::PromotionSucceeded.as_str())
+        })
+    }
+
+    fn of_started(&self, id: String, vector: String, goes_back: bool) -> Uncommitted<'a> {
+        let promotion = self.started_by(&vector);
+        let attempt = promotion.and_then(ResourceExt::uid).unwrap_or_else(|| id.clone());
         let mut gates = self.common.clone();
-        if overtaken.left.is_none() {
-            gates.extend(self.of_versions(Some(&overtaken.vector), promotion, false));
+        if !goes_back {
+            gates.extend(self.of_versions(Some(&vector), promotion, false));
         }
         let gates = self.with_overrides(&attempt, gates.into_iter());
-        Some(Uncommitted { id: overtaken.id, vector: overtaken.vector, promotion, attempt, gates })
+        Uncommitted { id, vector, promotion, attempt, gates }
     }
 }

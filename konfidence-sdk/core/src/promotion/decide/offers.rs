@@ -9,7 +9,7 @@ use super::creation::Creation;
 use super::member::Member;
 use super::rollbacks::why_overtaken;
 use super::{Deciding, NeededChecks};
-use crate::internal::eligibility::{Candidate, Consent, Origin, objections};
+use crate::internal::eligibility::{Candidate, Consent, Origin, UNCONFIRMABLE, objections};
 use crate::internal::marks::apps::{ADOPTED, InGit};
 use crate::internal::marks::holds::{Hold, KNOWN_WITHDRAWALS, OFFER, Offer};
 use crate::internal::marks::version_history::is_withdrawn;
@@ -22,6 +22,12 @@ pub(super) fn require_approval(promotion: &mut VectorPromotion, is_required: boo
     promotion.spec.require_approval = is_required;
     promotion.annotations_mut().remove(annotation::REQUIRES_APPROVAL);
     promotion.annotations_mut().extend(is_required.then(|| (annotation::REQUIRES_APPROVAL.into(), true.to_string())));
+}
+
+/// Lets `promotion` start although its source does not serve its vector. Its approver decides in place of that gate.
+fn drop_source_gate(promotion: &mut VectorPromotion) {
+    promotion.annotations_mut().remove(annotation::REQUIRE_SOURCE_ACTIVE);
+    promotion.put(&REQUIRE_SOURCE_ROLLOUT, None);
 }
 
 impl Snapshot {
@@ -43,6 +49,9 @@ impl Snapshot {
         } else if self.is_of_app() && offer.replaces == promotion.spec.vector && is_stopped {
             // It only takes an aborted or a held vector off the Stage, and changes nothing in git.
             require_approval(promotion, false);
+        }
+        if offer.has_shown(UNCONFIRMABLE) {
+            drop_source_gate(promotion);
         }
         promotion.put(&OFFER, Some(&offer));
     }
@@ -92,8 +101,7 @@ impl Deciding<'_> {
         self.snapshot.stamp(&mut promotion, None);
         require_approval(&mut promotion, true);
         // The source has served it already, and may be the very cause of the hold.
-        promotion.annotations_mut().remove(annotation::REQUIRE_SOURCE_ACTIVE);
-        promotion.put(&REQUIRE_SOURCE_ROLLOUT, None);
+        drop_source_gate(&mut promotion);
         promotion.put(&OFFER, Some(&hold.offer));
         Ok(Some(Creation::Create { promotion, corrections: 0 }))
     }
@@ -151,6 +159,9 @@ impl Deciding<'_> {
             return None;
         }
         let present = self.snapshot.offer(&member.stored, Origin::Flow)?;
+        if is_offered_again && shown.has_shown(UNCONFIRMABLE) && !present.has_shown(UNCONFIRMABLE) {
+            return Some(format!("{} can now confirm the vector", config.spec.source));
+        }
         let waits_in_vain = is_offered_again
             && member.phase == Phase::Waiting
             && !member.approval_is_open()

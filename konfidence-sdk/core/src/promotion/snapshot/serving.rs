@@ -65,7 +65,7 @@ impl Snapshot {
         };
         let serving = match self.source_stage(source) {
             Ok(Some(stage)) if is_unproven(stage, vector) => return not_active(UNPROVEN.into()),
-            Ok(Some(stage)) => Serving::of(stage),
+            Ok(Some(stage)) => Serving::for_soak(stage, soak),
             Ok(None) => Err("serves nothing".to_owned()),
             Err(missing) => return not_active(missing.to_string()),
         };

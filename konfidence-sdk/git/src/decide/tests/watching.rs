@@ -15,7 +15,14 @@ fn fails_in(states: &str) -> Option<usize> {
             'c' => State::Failing(now),
             _ => State::Failed,
         };
-        let verdict = Row { state, source: Source::Workload, component: None, text: String::new(), slow_pod: None };
+        let verdict = Row {
+            state,
+            source: Source::Workload,
+            component: None,
+            text: String::new(),
+            slow_pod: None,
+            is_unconfirmable: false,
+        };
         timers = measure(timers.clone(), &verdict, false, false, now);
         failure(&verdict, &timers, SignedDuration::from_mins(4), now).is_some()
     })

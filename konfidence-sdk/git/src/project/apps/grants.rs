@@ -183,6 +183,7 @@ json!({"url": url, "branch": branch, "paths": paths, "patterns": self.writable(b
                 .collect();
             if record.auto_join {
                 rules.push(json!({"apiGroups": ["source.toolkit.fluxcd.io"], "resources": ["gitrepositories"], "verbs": ["list"]}));
+                rules.push(json!({"apiGroups": ["source.extensions.fluxcd.io"], "resources": ["artifactgenerators"], "verbs": ["list"]}));
             }
             let role = json!({"apiGroup": RBAC, "kind": "ClusterRole", "name": name});
             objects.push(object("ClusterRole", "", &name, json!({"rules": rules})));

@@ -5,7 +5,7 @@ use konfidence_types::git::GitField;
 
 use super::folders::Folders;
 use super::readers::{Applier, Cluster};
-use crate::observe::{items, text};
+use crate::observe::{GENERATORS, items, text};
 
 /// The length of the hash that Kustomize appends to a generated name.
 const HASH_LENGTH: usize = 10;
@@ -14,6 +14,8 @@ const HASH_LENGTH: usize = 10;
 pub(super) enum Owner {
     /// An Application, a HelmRelease or a Kustomization of Flux.
     Applier { kind: String, namespace: Option<String>, name: String },
+    /// An ApplicationSet or a ResourceSet. If the field is in its template, all that it generates get the version.
+    Generator { kind: String, name: String, is_in_template: bool },
     /// The ConfigMap, Secret or source of this name, to which an object of Flux refers.
     Input(String),
     /// A workload, a values file or a kustomization file.
@@ -38,6 +40,11 @@ impl Owner {
             kind @ ("Application" | "HelmRelease" | "Kustomization") if document.get("spec").is_some() => {
                 Some(Self::Applier { kind: kind.into(), namespace: metadata("namespace"), name: metadata("name")? })
             }
+            kind if GENERATORS.contains(&kind) => {
+                let path = field.path.as_deref().unwrap_or_default();
+                let is_in_template = path.starts_with("spec.template") || path.starts_with("spec.resources");
+                Some(Self::Generator { kind: kind.into(), name: metadata("name")?, is_in_template })
+            }
             "ConfigMap" | "Secret" | "OCIRepository" | "GitRepository" | "HelmChart" => {
                 metadata("name").map(Self::Input)
             }
@@ -47,6 +54,13 @@ impl Owner {
 }
 
 impl Applier {
+    fn is_generated_by(&self, [kind, namespace, name]: [&str; 3]) -> bool {
+        let label = |key: &str| self.body.label(&format!("resourceset.fluxcd.controlplane.io/{key}"));
+        let mut owners = self.body.metadata.owner_references.iter().flatten();
+        (kind == "ResourceSet" && [label("namespace"), label("name")] == [Some(namespace), Some(name)])
+            || (self.body.namespace() == namespace && owners.any(|owner| owner.kind == kind && owner.name == name))
+    }
+
     fn refers_to(&self, [kind, namespace, name]: [&str; 3]) -> bool {
         let spec = &self.body.spec;
         let lists = [&spec["valuesFrom"], &spec["postBuild"]["substituteFrom"]].into_iter().flat_map(items);
@@ -67,10 +81,25 @@ fn is_named(live: &str, declared: &str, stage: &str) -> bool {
 }
 
 impl Cluster {
-    /// Returns the appliers that deploy a field of `app`, whose file `reader` reads.
-    pub(super) fn deployers(&self, reader: &str, owner: &Owner, app: &str, stage: &str) -> Vec<String> {
+    /// Returns the appliers that the ApplicationSets and ResourceSets among `applied` have generated.
+    fn generated(&self, applied: &[[&str; 3]]) -> Vec<String> {
+        let generators: Vec<_> = applied.iter().filter(|[kind, ..]| GENERATORS.contains(kind)).collect();
+        let is_generated = |applier: &Applier| generators.iter().any(|generator| applier.is_generated_by(**generator));
+        self.appliers.iter().filter(|(_, applier)| is_generated(applier)).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Returns the appliers that deploy a field of `app`, whose file `reader` reads. Those of one group deploy it together.
+    ///
+    /// If it is not clear which generated objects get the version, the reader is the match. It confirms nothing, and holds no rollback.
+    pub(super) fn deployers(&self, reader: &str, owner: &Owner, app: &str, stage: &str) -> Vec<Vec<String>> {
         let mut applied = self.appliers[reader].applied();
+        let or_reader = |group: Vec<String>| vec![if group.is_empty() { vec![reader.into()] } else { group }];
         match owner {
+            Owner::Generator { kind, name, is_in_template } => {
+                applied.retain(|[live_kind, _, live_name]| live_kind == kind && is_named(live_name, name, stage));
+                let generated = self.generated(&applied);
+                return or_reader(if *is_in_template || generated.len() == 1 { generated } else { Vec::new() });
+            }
             Owner::Applier { kind, namespace, name } => {
                 applied.retain(|[live_kind, _, live_name]| live_kind == kind && is_named(live_name, name, stage));
                 // An overlay may have replaced the namespace of the file.
@@ -82,18 +111,24 @@ impl Cluster {
             Owner::Input(name) => {
                 applied.retain(|[_, _, live]| is_named(live, name, stage));
                 let users = self.appliers.iter().filter(|(_, user)| applied.iter().any(|input| user.refers_to(*input)));
-                return users.map(|(name, _)| name.clone()).collect();
+                return users.map(|(name, _)| vec![name.clone()]).collect();
             }
             Owner::Other => {
                 let has = |kinds: &[&str]| applied.iter().any(|[kind, ..]| kinds.contains(kind));
                 let has_workloads = has(&["Deployment", "StatefulSet", "DaemonSet", "CronJob", "Rollout"]);
-                if has_workloads || !has(&["Application", "HelmRelease"]) {
-                    return vec![reader.into()];
+                if has_workloads {
+                    return vec![vec![reader.into()]];
+                }
+                if !has(&["Application", "HelmRelease"]) {
+                    let mut generated = self.generated(&applied);
+                    generated.retain(|name| is_named(self.appliers[name].body.name(), app, stage));
+                    return or_reader(generated);
                 }
                 // The file patches a HelmRelease, or has the values of a chart that renders Applications.
                 applied.retain(|[_, _, name]| is_named(name, app, stage));
             }
         }
-        applied.iter().map(|object| object.join("/")).filter(|name| self.appliers.contains_key(name)).collect()
+        let names = applied.iter().map(|object| object.join("/")).filter(|name| self.appliers.contains_key(name));
+        names.map(|name| vec![name]).collect()
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use konfidence_sdk_base::located::{self, Node};
 
-use crate::glob::resolve;
+use crate::glob::{MAX_WILDCARDS, resolve};
 use crate::{Files, Git, GitError, Remote};
 
 /// The paths of one branch, and what its kustomization files refer to.
@@ -14,6 +14,8 @@ pub(super) struct Folders {
     paths: BTreeSet<String>,
     /// By folder. That of the root is empty.
     kustomizations: BTreeMap<String, Kustomization>,
+    /// The texts of the kustomization files.
+    texts: Files,
     /// For a file, the name of the ConfigMap or Secret that Kustomize generates from it.
     pub(super) generated: BTreeMap<String, String>,
 }
@@ -24,8 +26,15 @@ struct Kustomization {
     included: Vec<String>,
 }
 
-fn split(path: &str) -> (&str, &str) {
+pub(super) fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
+}
+
+/// Returns a test of paths against a pattern of Argo CD or Flux. An invalid pattern fits none.
+pub(super) fn matcher(pattern: &str) -> impl Fn(&str) -> bool + use<> {
+    let pattern = ::glob::Pattern::new(pattern).ok().filter(|_| pattern.matches('*').count() <= MAX_WILDCARDS);
+    let options = ::glob::MatchOptions { require_literal_separator: true, ..::glob::MatchOptions::new() };
+    move |path| pattern.as_ref().is_some_and(|pattern| pattern.matches_with(path, options))
 }
 
 fn is_kustomization(path: &str) -> bool {
@@ -50,7 +59,7 @@ impl Folders {
     }
 
     pub(super) fn new(paths: BTreeSet<String>, texts: &Files) -> Self {
-        let mut folders = Self { paths, ..Self::default() };
+        let mut folders = Self { paths, texts: texts.clone(), ..Self::default() };
         for (file, text) in texts.iter().filter(|(file, _)| is_kustomization(file)) {
             let folder = split(file).0;
             let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
@@ -68,6 +77,20 @@ impl Folders {
             folders.kustomizations.insert(folder.into(), Kustomization { files, included });
         }
         folders
+    }
+
+    /// Returns the folders of an artifact that has these files, each with its path there and its path in the branch.
+    pub(super) fn of_copies(&self, copies: &[(String, String)]) -> Self {
+        let texts = copies.iter().filter_map(|(copy, file)| Some((copy.clone(), self.texts.get(file)?.clone())));
+        Self::new(copies.iter().map(|(copy, _)| copy.clone()).collect(), &texts.collect())
+    }
+
+    /// Returns the files that fit a pattern with `*`, `**`, `?` or `[a-z]`.
+    pub(super) fn matching(&self, pattern: &str) -> Vec<String> {
+        let Some(start) = pattern.find(['*', '?', '[']) else { return vec![pattern.into()] };
+        let below = self.below(split(&pattern[..start]).0).map(|(path, _)| path);
+        let fits = matcher(pattern);
+        below.filter(|path| fits(path)).cloned().collect()
     }
 
     /// Returns each file below `folder`, with its path from there.

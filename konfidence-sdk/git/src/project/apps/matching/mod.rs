@@ -3,11 +3,13 @@
 //! | module | answers |
 //! |---|---|
 //! | `folders` | which files the build of a folder reads |
+//! | `artifacts` | which files Flux copies into another source |
 //! | `readers` | which objects of a cluster read a file |
 //! | `deployers` | to which object a reader passes a version on |
 //!
 //! This module chooses among those. It never guesses: without exactly one answer, the app is held in that stage.
 
+mod artifacts;
 mod deployers;
 mod folders;
 mod readers;
@@ -72,12 +74,19 @@ impl Search {
             if let Some(cluster) = cluster.as_mut().ok().filter(|cluster| cluster.has_flux()) {
                 let kubeconfig = if name == OWN_CLUSTER { None } else { kubeconfigs.get(name) };
                 let remedy = kubeconfig.map_or("setup".into(), |_| format!("cluster grant {name}"));
-                cluster.repositories = clusters.git_repositories(kubeconfig.map(String::as_str)).await.map_err(|why| {
+                let gap = |kind: &str, why: String| {
                     format!(
-                        "Konfidence cannot list Flux's GitRepositories in the cluster {name} ({why}); have an admin \
+                        "Konfidence cannot list Flux's {kind} in the cluster {name} ({why}); have an admin \
                          run `konfidence {remedy}` again"
                     )
-                });
+                };
+                let kubeconfig = kubeconfig.map(String::as_str);
+                cluster.repositories =
+                    clusters.git_repositories(kubeconfig).await.map_err(|why| gap("GitRepositories", why));
+                if cluster.has_external_artifacts() {
+                    let listed = clusters.artifact_generators(kubeconfig).await;
+                    cluster.generators = listed.map_err(|why| gap("ArtifactGenerators", why));
+                }
             }
         }
         for target in targets().map(|target| (&target.branch, target)).collect::<BTreeMap<_, _>>().into_values() {
@@ -90,7 +99,7 @@ impl Search {
     /// Returns why a cluster of `target` could not be searched completely.
     fn gap(&self, target: &GitTarget) -> Option<&String> {
         clusters_of(target).into_iter().find_map(|name| match self.clusters.get(name)? {
-            Ok(cluster) => cluster.repositories.as_ref().err(),
+            Ok(cluster) => cluster.repositories.as_ref().and(cluster.generators.as_ref()).err(),
             Err(why) => Some(why),
         })
     }
@@ -103,8 +112,8 @@ struct Matcher<'a> {
     readers: BTreeMap<(&'a str, &'a str), Readers<'a>>,
 }
 
-/// For each cluster and each position of a field, the objects that could deploy that field.
-type Candidates = BTreeMap<(String, usize), BTreeSet<String>>;
+/// For each cluster and each position of a field, the groups of objects that could deploy that field.
+type Candidates = BTreeMap<(String, usize), BTreeSet<Vec<String>>>;
 
 impl Matcher<'_> {
     fn candidates(&self, stage: &AppStage<'_>) -> Candidates {
@@ -137,8 +146,8 @@ impl Matcher<'_> {
             let mut own = candidates[position].clone();
             for ((cluster, _), objects) in &mut own {
                 // A recorded object stays, whatever has been created since.
-                prefer(objects, |object| {
-                    stored.is_some_and(|stored| observed_in(stored, cluster).any(|own| own == object))
+                prefer(objects, |group| {
+                    stored.is_some_and(|stored| observed_in(stored, cluster).any(|own| group.contains(own)))
                 });
                 // Prod's overlay may build on staging's, and so reads staging's file too.
                 prefer(objects, |object| {
@@ -168,9 +177,9 @@ impl Matcher<'_> {
     ) -> Result<Matches, String> {
         let target = &stage.target;
         let mut matches = Matches::new();
-        for ((cluster, position), objects) in candidates {
-            let objects = Vec::from_iter(objects.clone());
-            if objects.len() > 1 {
+        for ((cluster, position), groups) in candidates {
+            let objects: Vec<_> = groups.iter().flatten().cloned().collect();
+            if groups.len() > 1 {
                 return Err(format!(
                     "several objects apply {file}: {objects}; choose the Argo CD or Flux object that Konfidence \
                      should watch, or a list of objects if all of them have to run each version: {remedy}",
@@ -204,9 +213,10 @@ impl Matcher<'_> {
             return Ok(clusters_of(target).into_iter().map(of_cluster).collect());
         }
         Err(format!(
-            "no Application, Kustomization or HelmRelease applies {file} from the branch {branch} in the cluster \
-             {cluster} (searched namespaces: {namespaces}); create such an object, or pass an existing object's \
-             namespace with --search-namespace, or {remedy}; then run `konfidence setup`",
+            "no Application, Kustomization or HelmRelease was found for {file} from the branch {branch} in the cluster \
+             {cluster}; Konfidence has searched the namespaces {namespaces} by each object's sources, paths, values files \
+             and components, and cannot follow a plugin, a generator's files or an OCI artifact; {remedy}, or pass \
+             another namespace with --search-namespace; then run `konfidence setup`",
             file = target.fields[unread.unwrap_or(0)].file,
             branch = target.branch,
             cluster = idle_cluster.map_or_else(|| clusters_of(target).join(" or "), str::to_owned),
@@ -217,7 +227,7 @@ impl Matcher<'_> {
 }
 
 /// Keeps only the preferred objects, if there are any.
-fn prefer(objects: &mut BTreeSet<String>, is_preferred: impl Fn(&String) -> bool) {
+fn prefer(objects: &mut BTreeSet<Vec<String>>, is_preferred: impl Fn(&Vec<String>) -> bool) {
     if objects.iter().any(&is_preferred) {
         objects.retain(is_preferred);
     }

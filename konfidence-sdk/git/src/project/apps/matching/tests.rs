@@ -8,7 +8,20 @@ const URL: &str = "https://git.example/acme/deploy.git";
 const VALUES: &str = "cart/STAGE/v.yaml = tag: v1; chart/Chart.yaml = name: all";
 const OVERLAY: &str = "cart/STAGE/kustomization.yaml = tag: v1";
 const RELEASE: &str = "cart/STAGE/r.yaml = {kind: HelmRelease, metadata: {name: web}, spec: {tag: v1}}";
-const NONE: &str = "no Application, Kustomization or HelmRelease applies cart/dev/";
+const NONE: &str = "no Application, Kustomization or HelmRelease was found for cart/dev/";
+
+const SOURCES: &str =
+    "sources: [{alias: r, kind: GitRepository, name: main}, {alias: o, kind: OCIRepository, name: main}]";
+/// The specs of Flux's `ArtifactGenerator` objects.
+const GENERATORS: [&str; 2] = [
+    "{SOURCES, pathPattern: '@r/{app}/{env}', artifacts: [
+       {name: '{app}-{env}', copy: [{from: '@r/{app}/{env}/**', to: '@artifact/'}]},
+       {name: 'folder-{env}', copy: [{from: '@r/{app}/{env}/', to: '@artifact/in/'}]},
+       {name: 'excluded-{env}', copy: [{from: '@r/{app}/{env}/**', to: '@artifact/', exclude: ['kust*']}]},
+       {name: 'chart-{env}', copy: [{from: '@o/**', to: '@artifact/'}, {from: '@r/{app}/{env}/v.yaml', to: '@artifact/values.yaml'}]}]}",
+    "{SOURCES, artifacts: [{name: whole, copy: [{from: '@r/*/*/*.yaml', to: '@artifact/in/'}]},
+       {name: foreign, copy: [{from: '@o/cart/**', to: '@artifact/'}]}]}",
+];
 
 /// Returns the parts between semicolons, each once for dev and once for prod.
 fn in_both_stages(text: &str) -> impl Iterator<Item = String> {
@@ -27,9 +40,15 @@ fn object(line: &str) -> (crate::observe::Kind, crate::observe::kinds::Body) {
         json!({"kind": kind, "namespace": namespace, "name": name, "id": format!("{namespace}_{name}_group_{kind}")})
     });
     let applied: Value = applied.collect();
+    let spec = document::parse::<Value>(parts[1]).unwrap();
+    let owner =
+        spec["owner"].as_str().map(|set| json!({"apiVersion": "", "kind": "ApplicationSet", "name": set, "uid": ""}));
+    let labels = spec["resourceSet"].as_str().map(|set| {
+        json!({"resourceset.fluxcd.controlplane.io/name": set, "resourceset.fluxcd.controlplane.io/namespace": "cd"})
+    });
     let body = json!({
-        "metadata": {"namespace": name.namespace, "name": name.object},
-        "spec": document::parse::<Value>(parts[1]).unwrap(),
+        "metadata": {"namespace": name.namespace, "name": name.object, "ownerReferences": Vec::from_iter(owner), "labels": labels},
+        "spec": spec,
         "status": {"resources": applied, "inventory": {"entries": applied}},
     });
     (name.kind, serde_json::from_value(body).unwrap())
@@ -54,11 +73,17 @@ fn search(files: &str, clusters: &[(&str, &str)], recorded: Option<&GitTarget>) 
         ("tagged", URL, json!({"branch": "main", "tag": "v1"})),
         ("fork", "https://git.example/fork/deploy", json!({"branch": "main"})),
     ];
-    let repositories = repositories
-        .map(|(name, url, at)| json!({"metadata": {"namespace": "cd", "name": name}, "spec": {"url": url, "ref": at}}));
+    let in_cd = |name: &str, spec: Value| json!({"metadata": {"namespace": "cd", "name": name}, "spec": spec});
+    let mut repositories = Vec::from(repositories.map(|(name, url, at)| in_cd(name, json!({"url": url, "ref": at}))));
+    for (name, from, to) in [("all", "", ""), ("dev", "cart/dev", "base/app"), ("prod", "cart/prod", "base/app")] {
+        let include = json!([{"repository": {"name": "main"}, "fromPath": from, "toPath": to}]);
+        repositories.push(in_cd(name, json!({"url": "https://git.example/other", "include": include})));
+    }
+    let generators = GENERATORS.map(|spec| in_cd("", document::parse(&spec.replace("SOURCES", SOURCES)).unwrap()));
     for (name, objects) in clusters {
         let cluster = (!objects.is_empty()).then(|| Cluster {
-            repositories: Ok(repositories.to_vec()),
+            repositories: Ok(repositories.clone()),
+            generators: Ok(generators.to_vec()),
             ..Cluster::new(in_both_stages(objects).map(|line| object(&line)).collect(), &search.namespaces)
         });
         search.clusters.insert((*name).into(), cluster.ok_or("it does not answer".into()));
@@ -77,7 +102,7 @@ fn check(rows: &[(&str, &str, &str)]) {
                 why.starts_with(expected) && expected.contains(' ') && why.contains("names: {dev/cart: "),
                 "{objects}: {why}"
             ),
-            None => assert_eq!(target.observe, [*expected], "{objects}"),
+            None => assert_eq!(target.observe.join("+"), *expected, "{objects}"),
         }
     }
 }
@@ -169,6 +194,68 @@ fn v57_an_object_of_flux_is_found_by_what_it_reads() {
             "HelmRelease/cd/STAGE = chart: {spec: {FLUX, chart: ./chart, valuesFiles: [./cart/STAGE/v.yaml]}}",
             "HelmRelease/cd/dev",
         ),
+    ]);
+}
+
+#[test]
+fn v57_argo_cd_reads_overrides_patterns_and_components() {
+    let found = "Application/cd/dev";
+    let with_values = |files: &str| {
+        format!("Application/cd/STAGE = source: {{OURS, path: chart, helm: {{valueFiles: ['{files}']}}}}")
+    };
+    check(&[
+        (
+            "cart/STAGE/.argocd-source-STAGE.yaml = tag: v1; cart/STAGE/Chart.yaml = name: c",
+            "Application/cd/STAGE = source: {OURS, path: cart/STAGE}; Application/cd/other = source: {OURS, path: cart/dev}",
+            found,
+        ),
+        ("cart/STAGE/.argocd-source.yaml = tag: v1; cart/STAGE/Chart.yaml = name: c", ONE, found),
+        (VALUES, &with_values("../cart/STAGE/*.yaml"), found),
+        (VALUES, &with_values("/**/STAGE/[u-w].yam?"), found),
+        (VALUES, &with_values("../cart/$ARGOCD_APP_NAME/v.yaml"), found),
+        (VALUES, &with_values("../cart/*.yaml"), NONE),
+        (OVERLAY, "Application/cd/STAGE = source: {OURS, path: base, kustomize: {components: [../cart/STAGE]}}", found),
+    ]);
+}
+
+#[test]
+fn v57_flux_reads_what_is_copied_into_its_source() {
+    let found = "Kustomization/cd/dev";
+    let reading = |kind: &str, name: &str, path: &str| {
+        format!("Kustomization/cd/STAGE = {{sourceRef: {{kind: {kind}, name: {name}}}, path: '{path}'}}")
+    };
+    check(&[
+        (OVERLAY, &reading("GitRepository", "all", "main/cart/STAGE"), found),
+        (OVERLAY, &reading("GitRepository", "STAGE", "./base"), found),
+        (OVERLAY, &reading("GitRepository", "STAGE", "overlay"), found),
+        (OVERLAY, &reading("ExternalArtifact", "cart-STAGE", "./"), found),
+        (OVERLAY, &reading("ExternalArtifact", "folder-STAGE", "in/STAGE"), found),
+        (OVERLAY, &reading("ExternalArtifact", "whole", "in/cart/STAGE"), found),
+        (OVERLAY, &reading("ExternalArtifact", "excluded-STAGE", "./"), NONE),
+        (OVERLAY, &reading("ExternalArtifact", "foreign", "STAGE"), NONE),
+        (VALUES, "HelmRelease/cd/STAGE = chartRef: {kind: ExternalArtifact, name: chart-STAGE}", "HelmRelease/cd/dev"),
+    ]);
+}
+
+#[test]
+fn v79_the_objects_that_a_set_generates_are_the_match() {
+    let set = |kind: &str, spec: &str| {
+        format!("cart/STAGE/s.yaml = {{kind: {kind}, metadata: {{name: STAGE}}, spec: {spec}}}")
+    };
+    let parent =
+        "Application/cd/STAGE = source: {OURS, path: cart/STAGE} = ApplicationSet/cd/STAGE = ResourceSet/cd/STAGE";
+    let two = format!("{parent}; Application/cd/STAGE-eu = owner: STAGE; Application/cd/STAGE-us = owner: STAGE");
+    let in_template = set("ApplicationSet", "{template: {tag: v1}}");
+    check(&[
+        (&in_template, &two, "Application/cd/dev-eu+Application/cd/dev-us"),
+        (&set("ApplicationSet", "{generators: {tag: v1}}"), &two, "Application/cd/dev"),
+        (&in_template, &format!("{parent}; Application/cd/STAGE-eu = owner: other"), "Application/cd/dev"),
+        (
+            &set("ResourceSet", "{inputs: [{name: a, tag: v1}]}"),
+            &format!("{parent}; HelmRelease/cd/x-STAGE = resourceSet: STAGE"),
+            "HelmRelease/cd/x-dev",
+        ),
+        (VALUES, &format!("{two}; Application/cd/cart-STAGE = owner: STAGE"), "Application/cd/cart-dev"),
     ]);
 }
 
