@@ -49,7 +49,7 @@ fn side_by_side(lines: impl IntoIterator<Item = impl AsRef<str> + Send>) {
     });
 }
 
-/// V45, V53, V55, V57, V59, V61, V64, V75, V77, V78
+/// V45, V53, V55, V57, V59, V61, V64, V75, V77, V78, V79
 #[test]
 #[ignore = "runs on a node"]
 fn teams_follow_the_guide() {
@@ -57,7 +57,7 @@ fn teams_follow_the_guide() {
     script("second-cluster.sh server flux");
     crate::rollouts::start_prometheus();
     let guides = APPLIERS.map(|applier| format!("one-file.sh {applier}-file {applier}"));
-    side_by_side(guides.into_iter().chain(["on-call.sh on-call".into()]));
+    side_by_side(guides.into_iter().chain(["on-call.sh on-call".into(), "application-set.sh sets".into()]));
     // These steps change the installation, so no other project runs beside them.
     let steps = "persons_request:cart layout:separate persons_request:web layout:combined without_controllers";
     script(&format!("repository.sh roles flux deploy onboard {steps} remove"));
