@@ -83,10 +83,13 @@ fn subject_of<'a>(pages: &'a [Page], statement: &Statement, path: &str) -> &'a s
     by_path.or(only).map_or(DEFAULT, |page| page.subject())
 }
 
-/// Fails if no test names a statement, or if a comment names a statement that no page defines.
+/// Fails if no test names a statement, if a comment names a statement that no page defines, or if a page cites a missing test.
 pub(crate) fn check(root: &Path) -> TaskResult {
-    let mut pages = Vec::new();
-    visit(&root.join(PAGES), "md", &mut |path, text| pages.push(Page::parse(path, text)))?;
+    let (mut pages, mut cited) = (Vec::new(), Vec::new());
+    visit(&root.join(PAGES), "md", &mut |path, text| {
+        pages.push(Page::parse(path, text));
+        cited.extend(cited_tests(text).map(str::to_owned));
+    })?;
     let defined: BTreeSet<&Statement> = pages.iter().flat_map(|page| &page.statements).collect();
     let letters: BTreeSet<char> = defined.iter().map(|statement| statement.0).collect();
 
@@ -94,6 +97,7 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     let mut undefined: BTreeMap<Statement, String> = BTreeMap::new();
     visit(root, "rs", &mut |path, text| {
         let path = path.strip_prefix(root).unwrap_or(path).display().to_string();
+        cited.retain(|test| !text.contains(&format!("fn {test}(")) && !text.contains(&format!(" {test}: ")));
         named.extend(in_tests(text).into_iter().map(|statement| (statement, path.clone())));
         for statement in in_comments(text).filter(|statement| letters.contains(&statement.0)) {
             if !defined.contains(&statement) {
@@ -101,6 +105,9 @@ pub(crate) fn check(root: &Path) -> TaskResult {
             }
         }
     })?;
+    if !cited.is_empty() {
+        return Err(TaskError::new(format!("{PAGES} cites tests that do not exist: {}", cited.join(", "))));
+    }
     let missing = untested(&pages, &named);
     if !missing.is_empty() {
         return Err(TaskError::new(format!("no test names these statements of {PAGES}: {}", missing.join(", "))));
@@ -152,6 +159,11 @@ fn definitions(page: &str) -> impl Iterator<Item = Statement> {
         let (first, _) = line.split_once(' ')?;
         first.starts_with(|letter: char| letter.is_ascii_uppercase()).then(|| Statement::parse(first))?
     })
+}
+
+/// Returns the names of tests that a page has in backticks. Each begins with a statement.
+fn cited_tests(page: &str) -> impl Iterator<Item = &str> {
+    page.split('`').filter(|span| span.split_once('_').is_some_and(|(code, _)| Statement::parse(code).is_some()))
 }
 
 /// Returns the statements that the tests of a file name.
@@ -223,6 +235,11 @@ mod tests {
     fn pages_define_statements_in_lists_paragraphs_and_tables() {
         let page = "- P1 text\n  P2 continued\nR7 *Handshake.* text\n| T8b rule | S2 | x |\n| field | P3 |\nP4\n";
         assert_eq!(listed(definitions(page)), ["P1", "R7", "T8b"]);
+    }
+
+    #[test]
+    fn pages_cite_tests_in_backticks() {
+        assert_eq!(Vec::from_iter(cited_tests("V7 `v7_a_push`, `read_only` and `v8`")), ["v7_a_push"]);
     }
 
     #[test]
