@@ -8,7 +8,7 @@ use crate::{TaskResult, pattern};
 const CRATES: [&str; 7] = ["api", "cli", "controllers", "kube", "registry", "sdk", "types"];
 
 /// The files that may, each with its number of such places.
-const EXCEPTIONS: [(&str, usize); 15] = [
+const EXCEPTIONS: [(&str, usize); 16] = [
     // They read the messages of another program or of a library.
     ("api/src/routes/mod.rs", 1),
     ("cli/src/admin/chart.rs", 1),
@@ -19,6 +19,7 @@ const EXCEPTIONS: [(&str, usize); 15] = [
     ("kube/src/store/answer.rs", 1),
     ("sdk/application/src/chart/cluster.rs", 2),
     ("sdk/base/src/yaml.rs", 2),
+    ("sdk/git/src/evidence/argocd.rs", 2),
     // They lay a message out in lines.
     ("cli/src/upgrade/draw.rs", 1),
     ("sdk/assembly/src/explain.rs", 1),
