@@ -48,6 +48,7 @@ spec:
                   - Overridden
                   - NeedsApproval
                   - Serves
+                  - Recovered
                   type: string
                 maxItems: 16
                 type: array
@@ -176,6 +177,7 @@ spec:
                       - Overridden
                       - NeedsApproval
                       - Serves
+                      - Recovered
                       type: string
                     page:
                       description: The path of the console's page on which a reader can act.
@@ -221,6 +223,7 @@ spec:
                       - Overridden
                       - NeedsApproval
                       - Serves
+                      - Recovered
                       type: string
                     type: array
                   stages:
@@ -265,6 +268,7 @@ spec:
                           - Overridden
                           - NeedsApproval
                           - Serves
+                          - Recovered
                           type: string
                         page:
                           description: The path of the console's page on which a reader can act.

@@ -140,9 +140,14 @@ impl From<kube::Error> for Failure {
     }
 }
 
+const ROLES: &str = "the chart's value projects.PROJECT.roles";
+
+pub(crate) fn needs_role(role: &str) -> String {
+    format!("that needs the role {role}, which an admin gives with {ROLES}.{role} (docs/projects.md)")
+}
+
 /// Returns how a user gets the right that a `message` of Kubernetes' RBAC says is missing, if one of our roles has it.
 pub(crate) fn missing_role(message: &str) -> Option<String> {
-    const ROLES: &str = "the chart's value projects.PROJECT.roles";
     let (user, denial) = message.split_once("is forbidden: User \"")?.1.split_once("\" cannot ")?;
     let (verb, target) = denial.split_once(" resource \"")?;
     let (resource, _) = target.split_once("\" in API group \"konfidence.cloud\"")?;
@@ -171,7 +176,7 @@ pub(crate) fn missing_role(message: &str) -> Option<String> {
         (_, "stages" | "vectorpromotions" | "vectorpromotionconfigs" | "vectortemplates") => "editor",
         _ => return None,
     };
-    Some(format!("that needs the role {role}, which an admin gives with {ROLES}.{role} (docs/projects.md)"))
+    Some(needs_role(role))
 }
 
 /// Returns the messages of an error and its sources in one line. The outer ones often say only that something failed.

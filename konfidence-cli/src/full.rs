@@ -30,6 +30,7 @@ pub(crate) mod notify;
 pub(crate) mod outcome;
 pub(crate) mod pipeline;
 pub(crate) mod policy;
+pub(crate) mod projects;
 pub(crate) mod promotions;
 pub(crate) mod publish;
 pub(crate) mod retry;

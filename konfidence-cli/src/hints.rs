@@ -1,11 +1,12 @@
 //! Likely causes of a result that the user did not expect. Each takes further reads, and is left out if one fails.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_kube::election::lease_name;
-use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
-use konfidence_types::VectorPromotionConfig;
+use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query, StoreError};
+use konfidence_types::{Landscape, Stage, VectorPromotionConfig};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
@@ -107,6 +108,20 @@ pub(crate) async fn absent_controllers(cluster: &Cluster) -> Option<String> {
          if Konfidence was uninstalled, `konfidence detach stage/NAME -n {}` hands each stage back",
         cluster.namespace
     ))
+}
+
+/// Returns the namespace of each Landscape whose Stages the user may not read.
+pub(crate) async fn hidden_landscapes(cluster: &Cluster) -> BTreeMap<String, String> {
+    let mut hidden = BTreeMap::new();
+    let landscapes = cluster.store.list(&Query::<Landscape>::within(&*cluster.namespace)).await.unwrap_or_default();
+    for landscape in landscapes.items {
+        let recorded = landscape.status.as_ref().and_then(|status| status.namespace.clone());
+        let Some(namespace) = recorded.or(landscape.spec.namespace.clone()) else { continue };
+        if let Err(StoreError::Forbidden { .. }) = cluster.store.list(&Query::<Stage>::within(&namespace)).await {
+            hidden.insert(landscape.name_any(), namespace);
+        }
+    }
+    hidden
 }
 
 /// Returns whether the command's namespace is known not to exist.

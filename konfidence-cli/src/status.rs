@@ -1,5 +1,7 @@
 //! `konfidence status`: the overview of a project, as a table of its stages and a line for each thing that waits.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::delivery::{release_steps, stage_reports};
@@ -43,7 +45,7 @@ pub(crate) struct Status {
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
 
-    /// Show all projects. With --output, the result is a list with one entry for each project
+    /// Show all projects that you may read. With --output, the result is a list with one entry for each project
     #[arg(short = 'A', long)]
     all_namespaces: bool,
 
@@ -107,17 +109,7 @@ impl Status {
     }
 
     async fn of_all_projects(self, mut cluster: Cluster) -> Result<(), Failure> {
-        let landscapes = match cluster.store.list(&Query::<konfidence_types::Landscape>::all()).await {
-            Err(StoreError::Forbidden { .. }) => {
-                return Err(Failure::Refused(
-                    "-A needs the permission to list landscapes in all namespaces: name a project with -n".into(),
-                ));
-            }
-            listed => listed.map_err(|error| cluster.read_failure(error))?.items,
-        };
-        let mut projects: Vec<_> =
-            landscapes.iter().filter_map(|landscape| landscape.metadata.namespace.clone()).collect();
-        projects.dedup();
+        let projects = crate::projects::readable(&cluster).await?;
         if projects.is_empty() {
             complain("no namespace has a Landscape, so there is no project");
         }
@@ -169,6 +161,16 @@ impl Printed {
     async fn show(self, cluster: &Cluster, shows_all: bool) -> Result<(), Failure> {
         let Self { mut overview, policies, origins, versions } = self;
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
+        let hidden =
+            if overview.problems.is_empty() { BTreeMap::new() } else { hints::hidden_landscapes(cluster).await };
+        if !hidden.is_empty() {
+            complain(format!(
+                "warning: you have no role in the namespaces {}, so their versions are not shown; have an admin add them \
+                 to the chart's value projects.{}.namespaces",
+                Vec::from_iter(hidden.values().cloned()).join(", "),
+                overview.project
+            ));
+        }
         if let Some(versions) = versions {
             return crate::git::table::lines(&versions, &overview.project, shows_all).iter().try_for_each(data);
         }
@@ -192,7 +194,7 @@ impl Printed {
         if !failed_returns.is_empty() {
             say("")?;
         }
-        data(table(&overview))?;
+        data(table(&overview, &hidden))?;
         let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &policies)).chain(pushes).collect();
         if !notes.is_empty() {
             say("")?;
@@ -251,9 +253,10 @@ fn is_unused(serving: &ServingOverview) -> bool {
         && matches!(reason(condition_type::READY).parse(), Ok(StageReason::VectorEmpty | StageReason::Deploying))
 }
 
-fn table(overview: &Overview) -> String {
+/// `hidden` has the Landscapes whose Stages the user may not read.
+fn table(overview: &Overview, hidden: &BTreeMap<String, String>) -> String {
     let mut rows = vec![HEADERS.map(str::to_owned).to_vec()];
-    rows.extend(overview.chains.iter().flat_map(rows_of));
+    rows.extend(overview.chains.iter().flat_map(|chain| rows_of(chain, hidden)));
     if overview.chains.iter().flat_map(|chain| &chain.stages).all(|stage| stage.serving.is_none()) {
         for row in &mut rows {
             row.remove(SERVING);
@@ -263,7 +266,7 @@ fn table(overview: &Overview) -> String {
 }
 
 /// Returns a row for the template, and one for each config of each stage.
-fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
+fn rows_of(chain: &Chain, hidden: &BTreeMap<String, String>) -> Vec<Vec<String>> {
     let usual = component(chain);
     let content = |found: bool, vector: Option<&str>| match vector {
         Some(vector) => version(vector, usual).to_owned(),
@@ -302,7 +305,12 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
                 _ => versions,
             }
         });
-        let own = vec![stage_name(stage), content(stage.found, stage.vector.as_deref()), serving];
+        let version = if hidden.contains_key(&stage.landscape) {
+            "<no role>".into()
+        } else {
+            content(stage.found, stage.vector.as_deref())
+        };
+        let own = vec![stage_name(stage), version, serving];
         let flows = stage.flows.iter().map(|flow| vec![name(&flow.source), flow.config.clone(), waiting(flow, usual)]);
         rows.extend(flows.map(|flow| [own.clone(), flow].concat()));
         rows.extend(stage.flows.is_empty().then_some(own));
@@ -507,7 +515,7 @@ mod tests {
     /// Returns the column SERVING and the notes of such a stage.
     async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
         let overview = overview(&[("Ready", ready), ("Serving", serving)]).await;
-        (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0], &[]))
+        (rows_of(&overview.chains[0], &BTreeMap::new())[0][SERVING].clone(), notes(&overview.chains[0], &[]))
     }
 
     const TIME: &str = "2027-01-01T00:00:00Z";
@@ -551,7 +559,10 @@ mod tests {
         ])
         .await;
         assert_eq!(failed_returns(&overview), ["eu/dev: the automatic rollback has failed; resume Flux"]);
-        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (the automatic rollback has failed)");
+        assert_eq!(
+            rows_of(&overview.chains[0], &BTreeMap::new())[0][SERVING],
+            "2 or 1 (the automatic rollback has failed)"
+        );
         assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: the automatic rollback is incomplete: db stays"]);
     }
 
@@ -564,7 +575,7 @@ mod tests {
             ("Serving", "False NeverActivated not yet"),
         ])
         .await;
-        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "1 (first release, not verified)");
+        assert_eq!(rows_of(&overview.chains[0], &BTreeMap::new())[0][SERVING], "1 (first release, not verified)");
         assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: its pods start"]);
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use real_apiserver::tools;
+use real_apiserver::{Disk, Role, Server, tools};
 
 use crate::support::{Dev, eventually, run};
 
@@ -159,13 +159,26 @@ fn init_lists_a_pattern_whose_trial_honours_the_gates() {
     }
 }
 
+/// Runs a script of `tests/hosts`.
+fn run_with_gitea(name: &str, kubeconfig: Option<&Path>) {
+    let home = tempfile::tempdir().expect("a folder");
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
+    let mut script = std::process::Command::new(format!("{}/../tests/hosts/{name}", env!("CARGO_MANIFEST_DIR")));
+    script.arg(tools::gitea().expect("Gitea")).env_clear().env("HOME", home.path());
+    script.envs(kubeconfig.map(|file| ("KUBECONFIG", file)));
+    let status = script.env("PATH", format!("{}:{}", programs.display(), tools::path().display())).status();
+    assert!(status.expect("it starts").success());
+}
+
 /// V51, V53, V54, V55
 #[test]
 fn a_protected_branch_on_gitea_takes_releases_and_holds_people() {
-    let home = tempfile::tempdir().expect("a folder");
-    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
-    let mut script = std::process::Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/hosts/protected.sh"));
-    script.arg(tools::gitea().expect("Gitea")).env_clear().env("HOME", home.path());
-    let status = script.env("PATH", format!("{}:{}", programs.display(), tools::path().display())).status();
-    assert!(status.expect("it starts").success());
+    run_with_gitea("protected.sh", None);
+}
+
+/// V81, V82, V84, V85, V86, V87
+#[test]
+fn an_operator_gives_roles_is_alerted_and_recovers() {
+    let server = Server::start_with(Disk::Unsynced, &[]).expect("an API server");
+    run_with_gitea("operator.sh", Some(&server.kubeconfig(Role::Admin)));
 }

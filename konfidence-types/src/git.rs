@@ -18,11 +18,14 @@ pub const GIT_TYPE: &str = "konfidence.cloud/git";
 pub const COMMIT: &str = "Commit";
 
 /// The condition of a Stage and its VectorDeployment that says why the active vector is not ready. Its reason is
-/// [`RELEASE_FAILED`] if that vector's own pods keep failing, and otherwise `OtherCause`.
+/// [`RELEASE_FAILED`] if that vector's own pods keep failing, [`GIT_NOT_READ`], or else `OtherCause`.
 pub const UNREADY: &str = "Unready";
 
 /// The only reason of [`UNREADY`] that fails a policy's watch.
 pub const RELEASE_FAILED: &str = "ReleaseFailed";
+
+/// The reason of [`UNREADY`] while a workload has another version, and git cannot be read to see whether someone committed that.
+pub const GIT_NOT_READ: &str = "GitNotRead";
 
 /// On a project's namespace: what its stages may write and observe. Absent: nothing.
 pub const GIT_ACCESS: Extension<Vec<GitAccess>> = Extension::new("konfidence.cloud/git-access");

@@ -94,6 +94,8 @@ pub enum Occasion {
     /// A release has all traffic, or an upgrade is complete.
     #[default]
     Serves,
+    /// A git repository works again. A Notifier that selects `Failed` gets this too.
+    Recovered,
 }
 
 /// One thing that has happened.

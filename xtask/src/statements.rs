@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn pages_cite_tests_in_backticks() {
-        assert_eq!(Vec::from_iter(cited_tests("V7 `v7_a_push`, `read_only` and `v8`")), ["v7_a_push"]);
+        assert_eq!(cited_tests("V7 `v7_a_push`, `read_only` and `v8`").collect::<Vec<_>>(), ["v7_a_push"]);
     }
 
     #[test]

@@ -43,6 +43,27 @@ subjects: {{ toJson $subjects }}
 {{- end }}
 {{- end }}
 
+{{- /* `konfidence status -A` finds a user's projects among that user's own permissions. */}}
+{{- range $name, $project := .Values.projects }}
+{{- $subjects := list }}
+{{- range .roles }}{{ $subjects = concat $subjects . }}{{ end }}
+{{- if and $subjects $project.namespaces }}
+{{- $role := printf "%s-%s-member" $release.prefix $name }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "konfidence.metadata" (list $ $role "") }}
+rules:
+- {apiGroups: [""], resources: [namespaces], resourceNames: {{ toJson $project.namespaces }}, verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+{{ include "konfidence.metadata" (list $ $role "") }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
+subjects: {{ uniq $subjects | toJson }}
+{{- end }}
+{{- end }}
+
 {{- /* `konfidence status` reads these Leases to notice absent controllers (D289). */}}
 {{- $users := list }}
 {{- range .Values.projects }}{{ range .roles }}{{ $users = concat $users . }}{{ end }}{{ end }}

@@ -10,6 +10,7 @@ mod flux;
 mod install;
 mod login;
 mod namespaces;
+pub(crate) mod roles;
 mod setup;
 mod teardown;
 mod undo;

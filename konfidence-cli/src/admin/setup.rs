@@ -20,11 +20,12 @@ use serde_json::json;
 
 use super::authority::Authority;
 use super::login::{self, Login};
+use super::roles::Roles;
 use super::{applying, ask, namespaces, require_rights};
 use crate::application::{ConfigFile, render};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, complain, say};
+use crate::format::{ObjectFormat, complain, data, quote, say};
 use crate::vector::RegistryArgs;
 use crate::{git, manifest, name};
 
@@ -99,6 +100,11 @@ pub(crate) struct Setup {
     /// check. --yes alone does not confirm such changes
     #[arg(long)]
     allow_loosening: bool,
+
+    /// For promotion through git: close the pull requests that another installation of Konfidence has opened for this
+    /// project, except for reverts and rollbacks. Pass it only if that installation no longer runs
+    #[arg(long)]
+    close_pull_requests: bool,
 
     /// Print the plan, and whether it was applied, as JSON or YAML
     #[arg(short, long, value_enum)]
@@ -203,9 +209,14 @@ impl Setup {
             if self.allow_loosening || (has_to_ask && ask("Loosen the gates as shown?", false, "--allow-loosening")?) {
                 plan.allow_loosening();
             }
+            if self.may_close(plan.has_other_pull_requests())? {
+                plan.close_other_pull_requests();
+            }
             git::apps::setup::apply(&cluster, &plan).await
         };
-        self.confirm(&lines, applying).await
+        let namespaces = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
+        let roles = Roles::read(&cluster, &apps.project.name, &apps.project.installation.1, namespaces).await;
+        self.confirm(&lines, applying, &roles).await
     }
 
     async fn run_for_git(&self, project: &Project) -> Result<(), Failure> {
@@ -213,7 +224,16 @@ impl Setup {
         let plan =
             git::setup::Plan::new(&cluster, project, self.registry.ca_files(), self.allow_refresh, !self.no_pods)
                 .await?;
-        Box::pin(self.confirm(&plan.summary, plan.apply())).await
+        let namespaces = project.stages.iter().map(|stage| project.namespace_of(stage)).collect();
+        let roles = Roles::read(&cluster, &project.name, &project.installation.1, namespaces).await;
+        let applying = async { plan.apply(self.may_close(plan.predecessor.has_closable())?).await };
+        Box::pin(self.confirm(&plan.summary, applying, &roles)).await
+    }
+
+    /// Returns whether the pull requests of another installation are to be closed. `--yes` does not confirm that.
+    fn may_close(&self, are_open: bool) -> Result<bool, Failure> {
+        let question = "Has the other installation stopped, so that its pull requests can be closed?";
+        Ok(self.close_pull_requests || (are_open && !self.yes && ask(question, false, "--close-pull-requests")?))
     }
 
     /// Shows the `summary` of a project in git, and asks before `applying` it.
@@ -221,6 +241,7 @@ impl Setup {
         &self,
         summary: &[String],
         applying: impl Future<Output = Result<Vec<String>, Failure>>,
+        roles: &Roles,
     ) -> Result<(), Failure> {
         summary.iter().try_for_each(|line| self.report(line))?;
         if !self.dry_run {
@@ -228,6 +249,11 @@ impl Setup {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
             applying.await?.iter().try_for_each(|line| self.report(line))?;
+        }
+        roles.gaps.iter().try_for_each(|gap| self.report(&format!("warning: {gap}")))?;
+        for line in roles.lines() {
+            // A wrapped line would no longer be YAML.
+            if self.output.is_none() { data(line)? } else { quote(line) }
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": summary, "applied": !self.dry_run})))
     }

@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::git::Credentials;
 use konfidence_sdk::git::project::internal::{prove, remarks_on_host, secret_with};
 use konfidence_sdk::git::project::{self, Project, Versions, vector_of};
-use konfidence_sdk::project::SetupHost;
 use konfidence_sdk::project::pushes::PushesError;
+use konfidence_sdk::project::{Predecessor, SetupHost};
 use konfidence_types::Landscape;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::policy::Author;
@@ -32,6 +32,7 @@ pub(crate) struct Plan<'a> {
     grants: Vec<Value>,
     /// The namespaces whose workloads and pods the controllers may list.
     pod_namespaces: BTreeSet<String>,
+    pub(crate) predecessor: Predecessor,
     pub(crate) summary: Vec<String>,
 }
 
@@ -74,6 +75,7 @@ impl<'a> Plan<'a> {
             versions: Vec::new(),
             grants,
             pod_namespaces: BTreeSet::new(),
+            predecessor: Predecessor::default(),
             summary: Vec::new(),
         };
         let namespaces = Api::<Namespace>::all(cluster.client.clone());
@@ -127,7 +129,10 @@ impl<'a> Plan<'a> {
             plan.versions.push(versions);
         }
         let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-        plan.summary.extend(remarks_on_host(&git, &plan.secret, &stages).await);
+        plan.summary.extend(remarks_on_host(&git, &plan.secret, &stages, cluster.clock.now()).await);
+        plan.predecessor =
+            Box::pin(cluster.in_project(async |it| it.predecessor(&git, &plan.secret, &stages).await)).await?;
+        plan.summary.extend_from_slice(&plan.predecessor.lines);
         plan.summary.extend(Box::pin(cluster.in_project(async |it| it.offered_again(project).await)).await?);
         plan.summary.extend((!plan.grants.is_empty()).then(|| {
             "the controllers may refresh the stages' Applications and HelmReleases, and terminate an Argo CD sync"
@@ -140,15 +145,17 @@ impl<'a> Plan<'a> {
         Ok(plan)
     }
 
-    /// Writes all objects, and returns a line for each flow that was held.
-    pub(crate) async fn apply(&self) -> Result<Vec<String>, Failure> {
+    /// Writes all objects, and returns a line for each pull request that was closed and each flow that was held.
+    pub(crate) async fn apply(&self, may_close: bool) -> Result<Vec<String>, Failure> {
+        let closed = if may_close { self.predecessor.close_pull_requests(&super::program()).await } else { Vec::new() };
         let objects =
             [vec![json!(self.secret)], self.project.objects_with_pods(&self.pod_namespaces), self.grants.clone()]
                 .concat();
-        Ok(self
+        let held = self
             .cluster
             .in_project(async |it| it.set_up_git(self.project, &self.versions, &objects, self.cluster).await)
-            .await?)
+            .await?;
+        Ok([closed, held].concat())
     }
 }
 

@@ -9,7 +9,7 @@ use konfidence_types::policy::{ENFORCED, PolicyTarget, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
 use kube::ResourceExt;
 
-use super::Subject;
+use super::{Subject, for_gatekeepers};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -67,7 +67,8 @@ impl Freeze {
             until.map_or("further notice".into(), |it| format!("{it:.0}"))
         );
         if let Some(target) = target(&cluster, &self.place).await? {
-            let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await?;
+            let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await;
+            let policy = policy.map_err(|refusal| for_gatekeepers("freeze a stage", refusal))?;
             for (name, stage) in cluster.policies().stages(&cluster.namespace).await? {
                 if target.covers(&name.landscape, &name.name) && is_read_only(&stage) {
                     complain(format!("warning: another updater writes {name}, and a freeze does not stop that one"));
@@ -115,7 +116,8 @@ impl Unfreeze {
         match target(&cluster, &self.place).await? {
             Some(target) => {
                 let policy =
-                    cluster.policies().unfreeze_as(&cluster.namespace, &target, &cluster.caller().await?).await?;
+                    cluster.policies().unfreeze_as(&cluster.namespace, &target, &cluster.caller().await?).await;
+                let policy = policy.map_err(|refusal| for_gatekeepers("end a freeze", refusal))?;
                 for it in cluster.policies().overview(&cluster.namespace).await? {
                     let others = it.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
                     for gate in others.filter(|_| target.covers(&it.stage.landscape, &it.stage.name)) {
@@ -151,7 +153,8 @@ impl Lift {
         let cluster = self.result.cluster.connect().await?;
         let key = Key::new(&cluster.namespace, &self.policy.name);
         let before = cluster.policies().overview(&cluster.namespace).await?;
-        let policy = cluster.policies().lift_as(&key, &cluster.caller().await?).await?;
+        let policy = cluster.policies().lift_as(&key, &cluster.caller().await?).await;
+        let policy = policy.map_err(|refusal| for_gatekeepers("lift a policy", refusal))?;
         for it in before.iter().filter(|it| it.policies.contains(&self.policy.name)) {
             if it.rollout.as_ref().is_some_and(|rollout| rollout.failure.is_none()) {
                 complain(format!(

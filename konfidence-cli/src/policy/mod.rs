@@ -10,6 +10,7 @@ use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Endorsed;
 use konfidence_sdk::project::versions::internal::LandscapeStage;
 use konfidence_sdk::promotion::{conditions_of, gate_is_open, needs_approval};
+use konfidence_sdk::store::StoreError;
 use kube::ResourceExt;
 
 pub(crate) use self::follow::follow;
@@ -21,6 +22,18 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::kind::Kind;
 use crate::name;
+
+/// Converts a refusal of `deed`, which is for gatekeepers. The API server's own message does not say so.
+fn for_gatekeepers(deed: &str, refusal: konfidence_sdk::policy::Refusal) -> Failure {
+    match &refusal {
+        konfidence_sdk::policy::Refusal::Store(StoreError::Forbidden { object, .. })
+            if ["GateRecord", "StagePolicy"].contains(&&*object.kind) =>
+        {
+            Failure::Refused(format!("you may not {deed}; {}", crate::failure::needs_role("gatekeeper")))
+        }
+        _ => refusal.into(),
+    }
+}
 
 /// An object as a command names it: `KIND/NAME`, or `stage/LANDSCAPE/NAME`.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_types::{GoDuration, VectorPromotion};
 
-use super::Subject;
+use super::{Subject, for_gatekeepers};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -108,10 +108,11 @@ impl Override {
         }
         let Self { gates, duration, reason, .. } = &self;
         let overriding = cluster.act(async |author, _, policies| {
-            Ok(match &self.vector {
-                Some(vector) => policies.override_gates_for(&stage, vector, gates, *duration, author, reason).await?,
-                None => policies.override_gates(&stage, promotion.as_deref(), gates, *duration, author, reason).await?,
-            })
+            let record = match &self.vector {
+                Some(vector) => policies.override_gates_for(&stage, vector, gates, *duration, author, reason).await,
+                None => policies.override_gates(&stage, promotion.as_deref(), gates, *duration, author, reason).await,
+            };
+            record.map_err(|refusal| for_gatekeepers("override this gate", refusal))
         });
         let (record, by) = overriding.await?;
         self.result.report(

@@ -67,7 +67,7 @@ fn assert_exported(queries: &[String], exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 23] = [
+const CAUSES: [(&str, &str, &str, &str); 27] = [
     ("AgentSilent", "cluster_last_contact_timestamp_seconds", r#"cluster="eu""#, "60x20"),
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
@@ -83,6 +83,10 @@ const CAUSES: [(&str, &str, &str, &str); 23] = [
     ("ReturnFailed", "stage_returns", r#"reason="ReturnFailed""#, "1x20"),
     ("ActivationFailed", "activations_total", r#"result="failed""#, "0x10 1x10"),
     ("DeploymentBlocked", "vector_deployments", r#"reason="InvalidTemplate""#, "1x20"),
+    ("RollbackWaiting", "git_returns_waiting", "", "1x20"),
+    ("GitRepositoryFailing", "git_stages_failing", r#"repository="git.example/deploy",cause="AccessRefused""#, "50x20"),
+    ("GitReleaseFailed", "git_releases_failed_total", "", "0x10 1x10"),
+    ("GitTokenExpiring", "git_stages_token_expiring", r#"repository="git.example/deploy""#, "3x20"),
     ("TemplateNotReady", "templates", r#"reason="TagNotFound""#, "1x20"),
     ("PipelineBlocked", "pipeline_stages_waiting", r#"gate="upstream",reason="SignatureInvalid""#, "1x20"),
     ("PipelineUnrecorded", "pipeline_stages_unrecorded", "", "1x20"),
@@ -108,7 +112,8 @@ fn each_alert_fires_for_its_cause_and_no_other() {
     });
     let (shell, rules) = (
         Shell::new(),
-        json!({"groups": groups(&["assembly", "cluster", "delivery", "deployer", "pipeline", "upgrade"])}).to_string(),
+        json!({"groups": groups(&["assembly", "cluster", "delivery", "deployer", "git", "pipeline", "upgrade"])})
+            .to_string(),
     );
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();

@@ -162,6 +162,10 @@ impl Git for GitProgram {
         self.rules(remote).await
     }
 
+    async fn token_expiry(&self, remote: &Remote) -> Option<jiff::Timestamp> {
+        self.on_host(remote, async |host| Ok(host.token_expiry().await)).await.ok()?
+    }
+
     async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         self.mirror(remote).await?.log(from, to).await
     }

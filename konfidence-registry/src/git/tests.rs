@@ -27,7 +27,9 @@ GET /api/v3/repos/o/r/pulls/7 => 200 {"mergeable_state":"has_hooks"}
 GET /api/v3/repos/o/r => 200 {"allow_squash_merge":false,"allow_merge_commit":true}
 GET /api/v3/repos/o/r/rules/branches/main?per_page=100 => 404 {}
 PUT /api/v3/repos/o/r/pulls/7/merge {"sha":"c","merge_method":"merge"} => 200 {}
-GET /api/v3/repos/o/r/pulls/7 => 200 {"mergeable_state":"blocked"}
+GET /api/v3/repos/o/r/pulls/7 => 200 {"mergeable_state":"blocked","node_id":"N"}
+POST /api/graphql {"query":"query($id: ID!) { node(id: $id) { ... on PullRequest { reviewDecision } } }","variables":{"id":"N"}} => 200 {}
+GET /api/v3/repos/o/r/rules/branches/main?per_page=100 => 200 []
 GET /api/v3/repos/o/r/pulls/7 => 200 {"auto_merge":{},"node_id":"N"}
 POST /api/graphql {"query":"mutation($input: DisablePullRequestAutoMergeInput!) { disablePullRequestAutoMerge(input: $input) { clientMutationId } }","variables":{"input":{"pullRequestId":"N"}}} => 200 {"errors":[{"message":"not with secret"}]}
 PATCH /api/v3/repos/o/r/pulls/7 {"state":"closed"} => 403 {"message":"API rate limit exceeded"}"#;

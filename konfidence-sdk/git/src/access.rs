@@ -9,6 +9,17 @@ use crate::observe::Name;
 use crate::observe::apps::Kubeconfigs;
 use crate::{Credentials, Remote, fields, glob};
 
+/// Returns whether it is time to warn of a token with this `end` (V83).
+pub(crate) fn expires_soon(end: jiff::Timestamp, now: jiff::Timestamp) -> bool {
+    end.duration_since(now) <= jiff::SignedDuration::from_hours(14 * 24)
+}
+
+/// Returns the name of a repository as `HOST/PATH`, which is the same for all spellings of its URL.
+pub(crate) fn repository_of(url: &str) -> String {
+    let (host, path) = identity(url);
+    format!("{host}/{path}")
+}
+
 /// Returns the host, without its port, and the path of a repository. They are the same for its HTTPS and SSH URLs.
 pub(crate) fn identity(url: &str) -> (String, String) {
     let url = url.to_lowercase();

@@ -141,7 +141,7 @@ impl Domain for GitReleases {
                     &self.background,
                     key,
                     before,
-                    exchange.clone().run(self.git.clone(), self.turns.clone()),
+                    exchange.clone().run(self.git.clone(), self.turns.clone(), self.lists.clone()),
                 );
                 memory.exchange = Some((*exchange, job));
             }

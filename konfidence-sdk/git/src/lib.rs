@@ -16,6 +16,8 @@
 //! | `load` | all that a decision on one Stage reads |
 //! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
 //! | `decide` | the rules |
+//! | `branches` | the names of the branches of our pull requests |
+//! | `signals` | what an operator's monitoring reads from the stored objects |
 //! | `all_pull_requests` | the status of the gates on the pull requests of others |
 //! | `new_apps` | the domain that gives new apps their Stages |
 //! | `configuration` | the keys that came with a version in its source, and that the next stage lacks |
@@ -37,6 +39,7 @@ use konfidence_types::delivery::DeliveredStage;
 
 mod access;
 mod all_pull_requests;
+mod branches;
 mod configuration;
 mod decide;
 mod domain;
@@ -54,6 +57,7 @@ mod port;
 pub mod project;
 mod record;
 mod review;
+mod signals;
 mod versions;
 
 #[doc(hidden)]
@@ -86,6 +90,7 @@ pub struct GitReleases {
     clusters: Option<Arc<dyn Clusters>>,
     grants: Arc<grants::SharedGrants>,
     turns: Arc<exchange::Turns>,
+    lists: Arc<exchange::leftovers::Lists>,
     interval: SignedDuration,
 }
 
@@ -101,6 +106,7 @@ impl GitReleases {
             clusters: None,
             grants: Arc::default(),
             turns: Arc::default(),
+            lists: Arc::default(),
             interval: SignedDuration::from_secs(20),
         }
     }

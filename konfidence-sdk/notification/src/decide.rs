@@ -105,12 +105,23 @@ fn note_unknown_stages(snapshot: &Snapshot, notes: &mut Notes) {
 
 fn selects(spec: &Selection, notice: &Notice) -> bool {
     let fits = |entry: &String| names(entry, &notice.stage);
-    (spec.events.is_empty() || spec.events.contains(&notice.event))
+    let ends_failure = notice.event == Occasion::Recovered && spec.events.contains(&Occasion::Failed);
+    (spec.events.is_empty() || spec.events.contains(&notice.event) || ends_failure)
         && (spec.stages.is_empty() || notice.page.starts_with("/upgrade/") || spec.stages.iter().any(fits))
 }
 
 fn is_early(notice: &Notice, now: Timestamp) -> bool {
-    notice.event == Occasion::NeedsApproval && now < time_of(notice)
+    (notice.event == Occasion::NeedsApproval || is_about_repository(notice)) && now < time_of(notice)
+}
+
+/// Such a notice has the page of the whole project.
+fn is_about_repository(notice: &Notice) -> bool {
+    notice.page.strip_prefix("/p/").is_some_and(|project| !project.contains('/'))
+}
+
+/// The times of an old outage change when one of its Stages is removed, which must not announce it again.
+fn is_stale(notice: &Notice, now: Timestamp) -> bool {
+    is_about_repository(notice) && after(time_of(notice), SignedDuration::from_hours(24)) < now
 }
 
 /// Moves new notices to the outbox. An id is forgotten only together with its time, so an old cache repeats nothing.
@@ -123,7 +134,11 @@ fn collect(snapshot: &Snapshot, status: &mut NotifierStatus, now: Timestamp) {
         .notices
         .iter()
         .filter(|(id, it)| {
-            time_of(it) >= since && !is_early(it, now) && !status.seen.contains_key(id) && selects(&selected, it)
+            time_of(it) >= since
+                && !is_early(it, now)
+                && !is_stale(it, now)
+                && !status.seen.contains_key(id)
+                && selects(&selected, it)
         })
         .collect();
     new.sort_by_key(|(_, notice)| time_of(notice));

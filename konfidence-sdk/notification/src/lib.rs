@@ -11,6 +11,7 @@ mod decide;
 mod domain;
 mod formats;
 mod notices;
+mod outages;
 
 use std::sync::Arc;
 

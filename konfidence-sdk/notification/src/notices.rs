@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::condition::cut;
 use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{
@@ -19,8 +20,11 @@ use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::{APPROVED, READY, STALLED, SUCCEEDED};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
+use konfidence_types::git::{GIT_NOT_READ, UNREADY};
 use konfidence_types::history::{Lift, StageHistory};
-use konfidence_types::notification::Occasion::{Aborted, Failed, NeedsApproval, Overridden, RolledBack, Serves};
+use konfidence_types::notification::Occasion::{
+    Aborted, Failed, NeedsApproval, Overridden, Recovered, RolledBack, Serves,
+};
 use konfidence_types::notification::{Notice, Notifier, Occasion};
 use konfidence_types::pipeline::{Order, Preparation, Product, QueuedReason, Serving, condition_type::QUEUED};
 use konfidence_types::policy::StagePolicy;
@@ -34,6 +38,7 @@ use serde_json::json;
 
 use super::decide::names;
 use super::domain::{NotificationStore, Read};
+use super::outages;
 
 /// Maximum length of each text of a notice, in bytes.
 const MAX_TEXT: usize = 500;
@@ -69,6 +74,12 @@ fn failed_return(conditions: &[Condition]) -> Option<&Condition> {
     condition(conditions, RETURNED).filter(|returned| returned.reason == ReturnReason::ReturnFailed.as_str())
 }
 
+/// Returns whether the active vector is only unready because someone has committed another, or may have (V86).
+fn may_be_replaced(stage: &Stage, conditions: &[Condition]) -> bool {
+    condition(conditions, UNREADY).is_some_and(|unready| unready.reason == GIT_NOT_READ)
+        || InGit::of(stage).present().is_some_and(|present| present != stage.spec.vector)
+}
+
 async fn all<K: Object>(read: &Read<'_>, namespace: &str) -> Result<Vec<Arc<K>>, StoreError>
 where
     dyn NotificationStore: ObjectStore<K>,
@@ -98,6 +109,7 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         notices.of_application(name, stage);
         notices.of_stage(name, stage);
     }
+    notices.of_repositories(notifier);
     for template in notices.templates.clone() {
         notices.if_stalled(
             &*template,
@@ -360,6 +372,7 @@ impl Notices {
         let failure = match ready.reason.parse() {
             // That has a notice of its own.
             Ok(StageReason::Active | StageReason::ActiveVectorNotReady) if failed_return(conditions).is_some() => None,
+            Ok(StageReason::ActiveVectorNotReady) if may_be_replaced(stage, conditions) => None,
             Ok(StageReason::ActiveVectorNotReady) => Some(ready),
             Ok(StageReason::ActivationFailed) if is_announced => None,
             _ => condition(conditions, STALLED),
@@ -386,6 +399,26 @@ impl Notices {
                 &format!("{version} needs approval to continue in {name}"),
                 &detail,
             );
+        }
+    }
+
+    fn of_repositories(&mut self, notifier: &Notifier) {
+        let recorded = self.ledgers.iter().filter_map(|(name, ledger)| Some((name.clone(), ledger.outage.clone()?)));
+        let recorded: Vec<_> = recorded.collect();
+        let mut by_repository = BTreeMap::<_, Vec<_>>::new();
+        for (name, outage) in &recorded {
+            by_repository.entry(&outage.repository).or_default().push((&**name, outage));
+        }
+        for (outage, stages) in by_repository.into_values().filter_map(outages::last) {
+            let selected = stages.iter().find(|stage| notifier.spec.stages.iter().any(|entry| names(entry, stage)));
+            let (stage, repository) = (selected.copied().unwrap_or_default(), &outage.repository);
+            let subject =
+                Subject { identity: repository.clone(), stage, vector: "", page: format!("/p/{}", self.project) };
+            let [beginning, end] = outages::times(&outage).map(|time| time.map(Time));
+            let title = format!("Promotion through the repository {repository}");
+            self.add(&subject, Failed, beginning.as_ref(), &format!("{title} has stopped"), &outage.message);
+            let detail = format!("It had stopped at {:.0}. The releases that have waited go on.", outage.since);
+            self.add(&subject, Recovered, end.as_ref(), &format!("{title} works again"), &detail);
         }
     }
 
@@ -498,4 +531,26 @@ fn with_request(change: &str, by: &str, reason: &str) -> String {
     let by = (!by.is_empty()).then(|| format!(" Asked for by {by}."));
     let reason = (!reason.is_empty()).then(|| format!(" Reason: {reason}"));
     format!("{change}{}{}", by.unwrap_or_default(), reason.unwrap_or_default()).trim().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk_core::internal::marks::apps::IN_GIT;
+
+    use super::*;
+
+    #[test]
+    fn v86_a_vector_that_a_commit_replaces_has_not_failed() {
+        for (reason, in_git, expected) in
+            [("OtherCause", "v1", false), ("OtherCause", "v2", true), (GIT_NOT_READ, "v1", true)]
+        {
+            let annotations = json!({IN_GIT.name(): json!({"vectors": [{"vector": in_git}]}).to_string()});
+            let stage =
+                serde_json::from_value(json!({"metadata": {"annotations": annotations}, "spec": {"vector": "v1"}}));
+            let time = "2027-01-04T10:00:00Z";
+            let unready = json!([{"type": UNREADY, "status": "True", "reason": reason, "message": "", "lastTransitionTime": time}]);
+            let conditions: Vec<_> = serde_json::from_value(unready).unwrap();
+            assert_eq!(may_be_replaced(&stage.unwrap(), &conditions), expected, "{reason} {in_git}");
+        }
+    }
 }

@@ -38,6 +38,7 @@ pub(crate) struct State {
     /// For so many merges, the host is busy with another.
     pub(crate) busy_merges: usize,
     pub(crate) has_drafts: bool,
+    pub(crate) token_expiry: Option<jiff::Timestamp>,
     pub(crate) cancellations: usize,
     pub(crate) comments: usize,
     pub(crate) last_branch: String,
@@ -143,6 +144,9 @@ impl Git for Host {
     }
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
         self.answer()?.close(remote, number).await
+    }
+    async fn token_expiry(&self, _: &Remote) -> Option<jiff::Timestamp> {
+        self.state().token_expiry
     }
     async fn comment(&self, _: &Remote, _: u64, _: &str) -> Result<(), GitError> {
         self.state().comments += 1;

@@ -272,6 +272,36 @@ fn v79_a_parents_sync_confirms_no_chart() {
     }
 }
 
+/// The second release follows one that has failed, so that the Application is `Degraded` before it gets that.
+#[test]
+fn v14_a_child_is_not_judged_before_it_has_the_version() {
+    for (path, value, key) in [("targetRevision", "{version}", "targetRevision"), ("helm.tag", "{tag}", "tag")] {
+        let source = |version: &str| if key == "tag" { json!({"helm": {key: version}}) } else { json!({key: version}) };
+        let file = json!({"spec": {"template": {"spec": {"source": source("v1")}}}}).to_string();
+        let world = with_chart("Application/shop/dev", (&format!("spec.template.spec.source.{path}"), value), &file);
+        world.create::<Application>(&json!({"source": source("v1")}));
+        let sync = |version: &str, health: &str| {
+            world.patch::<Application>(&json!({"spec": {"source": source(version)}}));
+            let compared = json!({"comparedTo": {"source": source(version)}});
+            let images = [format!("web:{version}")];
+            world.sync(&json!({"sync": compared, "health": {"status": health}, "summary": {"images": images}}));
+        };
+        sync("v1", "Healthy");
+        world.promote("v2");
+        sync("v2", "Degraded");
+        world.promote("v3");
+        world.run(900);
+        let conditions = world.conditions();
+        assert!(
+            conditions.contains("has not received the new version") && !conditions.contains("aborted"),
+            "{conditions}"
+        );
+        sync("v3", "Healthy");
+        world.run(120);
+        assert_eq!(world.active(), "v3");
+    }
+}
+
 #[test]
 fn v79_a_kustomization_confirms_a_base_only_with_its_health() {
     // What it has applied, whether it waits for that, whether it runs in another cluster, and the verdict.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk::clock::Clock;
 use konfidence_sdk::outgoing::{Request, Response};
 use konfidence_types::notification::Notifier;
 use konfidence_types::upgrade::UpgradeRun;
@@ -119,6 +120,31 @@ fn n1_a_stage_without_delivery_a_lift_and_a_policy_that_closes_a_selected_stage_
     world.wait(60);
     let expected = ["menu:1 is promoted to eu/prod", "eu/prod: olga lifted policy main", "StagePolicy odd has failed"];
     assert_eq!(titles(&world.sent()), expected);
+}
+
+/// V81
+#[test]
+fn n1_an_outage_of_git_is_announced_once_at_each_end() {
+    let mut world = notifying("", "type: Webhook, events: [Failed], stages: [prod]");
+    let since = world.clock.now();
+    let record = |world: &mut World, ended: Option<jiff::Timestamp>| {
+        let outage =
+            json!({"repository": "r", "cause": "AccessRefused", "message": "", "since": since, "ended": ended});
+        let ledger = json!({"entries": [{"vector": vector(1)}], "outage": outage}).to_string();
+        for stage in ["test", "prod"] {
+            world.write::<Stage>(stage, json!({"metadata": {"annotations": {"konfidence.cloud/versions": ledger}}}));
+        }
+    };
+    record(&mut world, None);
+    world.wait(59);
+    assert!(world.sent().is_empty());
+    world.wait(HOUR);
+    assert_eq!(titles(&world.sent()), ["Promotion through the repository r has stopped"]);
+    let now = world.clock.now();
+    record(&mut world, Some(now));
+    world.restart();
+    world.wait(HOUR);
+    assert_eq!(titles(&world.sent()), ["Promotion through the repository r works again"]);
 }
 
 #[test]

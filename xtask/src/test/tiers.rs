@@ -93,6 +93,7 @@ pub(super) const TIERS: &[Row] = {
         row("konfidence-registry", "registry", "hosts::published_description", piece(Git, "hosts")),
         row("konfidence-registry", "registry", "hosts::real_gitea", piece(Git, "hosts")),
         row("konfidence-cli", "cli", "git::a_protected_branch", piece(Git, "hosts")),
+        row("konfidence-cli", "cli", "git::an_operator", piece(Git, "operator")),
 
         row("konfidence-sdk-impact", "real", "examples::", Ci),
         row("konfidence-sdk-impact", "real", "generated::f20_helm_4", Ci),

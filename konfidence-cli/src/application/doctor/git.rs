@@ -11,6 +11,7 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
 use super::installation::Installation;
+use crate::admin::roles::Roles;
 use crate::application::preflight::{Finding, State};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
@@ -21,26 +22,34 @@ pub(super) async fn findings(file: &Path, arguments: &ClusterArgs) -> Result<Opt
     if let Some(apps) = git::apps::in_file(file)? {
         let cluster = git::apps::connect(arguments, &apps).await?;
         let stages: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+        let namespaces = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
         let mut of_files = git::apps::examine(&cluster, &apps).await?;
-        for stage in &apps.environments {
-            of_files.extend(unconfirmable(&cluster, &stage.name, &stage.namespace).await?);
-        }
+        of_files.extend(in_namespaces(&cluster, &apps.project, &stages, namespaces).await?.into_iter().map(Err));
         return with_host_and_controllers(&cluster, &apps.project, &stages, of_files).await.map(Some);
     }
     let Some(project) = git::project_in(file)? else { return Ok(None) };
     let cluster = arguments.connect().await?;
     let stages: Vec<_> = project.stages.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+    let namespaces = project.stages.iter().map(|stage| project.namespace_of(stage)).collect();
     let mut of_files = git::examine(&cluster, &project).await?;
-    for stage in &project.stages {
-        of_files.extend(unconfirmable(&cluster, &stage.name, &project.namespace_of(stage)).await?);
-    }
+    of_files.extend(in_namespaces(&cluster, &project, &stages, namespaces).await?.into_iter().map(Err));
     with_host_and_controllers(&cluster, &project, &stages, of_files).await.map(Some)
 }
 
-/// Returns an error for each Stage whose releases need an approval in the next stage, because nothing can confirm them.
-async fn unconfirmable(cluster: &Cluster, name: &str, namespace: &str) -> Result<Vec<Result<String, String>>, Failure> {
-    let stages = Api::<Stage>::namespaced(cluster.client.clone(), namespace).list(&ListParams::default()).await?;
-    Ok(stages.iter().filter_map(why_unconfirmable).map(|why| Err(format!("stage {name}: {why}"))).collect())
+/// Names each Stage whose releases nothing can confirm, and each of the stages' `namespaces` that lacks a role of the team.
+async fn in_namespaces(
+    cluster: &Cluster,
+    project: &Project,
+    stages: &[(&str, &GitTarget)],
+    namespaces: Vec<String>,
+) -> Result<Vec<String>, Failure> {
+    let mut faults = Vec::new();
+    for ((name, _), namespace) in stages.iter().zip(&namespaces) {
+        let all = Api::<Stage>::namespaced(cluster.client.clone(), namespace).list(&ListParams::default()).await?;
+        faults.extend(all.iter().filter_map(why_unconfirmable).map(|why| format!("stage {name}: {why}")));
+    }
+    faults.extend(Roles::read(cluster, &project.name, &project.installation.1, namespaces).await.gaps);
+    Ok(faults)
 }
 
 async fn with_host_and_controllers(
@@ -53,7 +62,7 @@ async fn with_host_and_controllers(
         of_files.into_iter().map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default())).collect();
     let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
     if let Some(secret) = secrets.get_opt(&project.secret()).await? {
-        findings.extend(examine_host(&git::program(), &secret, stages).await.into_iter().map(
+        findings.extend(examine_host(&git::program(), &secret, stages, cluster.clock.now()).await.into_iter().map(
             |finding| match finding {
                 HostFinding::Fine(text) => Finding::new(State::Ok, text),
                 HostFinding::Warning(text) => Finding::new(State::Note, text),

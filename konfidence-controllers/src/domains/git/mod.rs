@@ -1,6 +1,7 @@
 //! The domain `git`.
 
 pub(super) mod clusters;
+mod metrics;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,7 +62,12 @@ impl Assemble for Flags {
                 Arc::new(store)
             }));
         }
-        parts.run(Controller::new(releases.clone()).through(move |store| {
+        let of_stages = Arc::new(context.metrics.registry.add(metrics::GitMetrics::register));
+        let of_targets = of_stages.clone();
+        let controller = Controller::new(releases.clone())
+            .on_change(move |change| of_stages.count_stages(change))
+            .on_change(move |change| of_targets.count_failures(change));
+        parts.run(controller.through(move |store| {
             releases.connect(store.clone());
             clusters.connect(store.client().clone());
             Arc::new(store)

@@ -8,7 +8,9 @@
 //! | `merging` | their merge, and the update of one that is behind |
 //! | `statuses` | the commit status `konfidence/gates` |
 //! | `rules` | the branch's protection and the token's permissions |
+//! | `expiry` | the end of the token |
 
+mod expiry;
 mod limits;
 mod merging;
 mod pull_requests;

@@ -34,6 +34,8 @@ pub(in crate::git) struct Session {
     pub(super) merging: tokio::sync::Mutex<()>,
     /// The number of merges so far.
     pub(super) merges: AtomicU64,
+    /// When the host was last asked for the end of the token, and that end.
+    pub(super) expiry: tokio::sync::Mutex<(Option<std::time::Instant>, Option<Timestamp>)>,
     state: Mutex<State>,
 }
 
@@ -82,8 +84,8 @@ impl Session {
             Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| why.to_string())?);
         let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();
         let client = client.map_err(|why| why.to_string())?;
-        let (merging, merges, state) = Default::default();
-        Ok(Self { client, slots: Semaphore::new(CONCURRENCY), merging, merges, state })
+        let (merging, merges, expiry, state) = Default::default();
+        Ok(Self { client, slots: Semaphore::new(CONCURRENCY), merging, merges, expiry, state })
     }
 
     /// Returns whether a read that can wait may get an answer that is some minutes old.

@@ -40,9 +40,11 @@ impl Mirror {
     }
 
     async fn merge_base(&mut self, commit: &str) -> Result<String, GitError> {
-        let branch = format!("+refs/heads/{}:refs/fetched", self.remote.branch);
+        let mut branch = format!("+refs/heads/{}:refs/fetched", self.remote.branch);
         for depth in DEPTHS {
             self.git(&[&FETCH[..], &[&format!("--depth={depth}"), &branch, commit]].concat(), "").await?;
+            // Beside another commit, git does not deepen a reference that is up to date, so the next fetch names its id.
+            branch = self.git(&["rev-parse", "refs/fetched"], "").await?.trim().into();
             // It fails if it finds none.
             let bases = self.git(&["merge-base", "--all", "refs/fetched", commit], "").await.unwrap_or_default();
             let bases: Vec<_> = bases.lines().collect();

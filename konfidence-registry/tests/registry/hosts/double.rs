@@ -192,6 +192,7 @@ impl Repository {
         self.log.push(Logged { method, uri, body, status, answer });
         let fields = [
             ("etag", etag),
+            ("github-authentication-token-expiration", "2027-02-03 00:00:00 UTC".into()),
             ("x-ratelimit-limit", "5000".into()),
             ("x-ratelimit-remaining", (5000 - self.settings.used_requests - self.counted()).to_string()),
             ("x-ratelimit-reset", "9999999999".into()),

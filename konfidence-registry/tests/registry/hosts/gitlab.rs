@@ -117,7 +117,7 @@ pub(super) fn answer(
         assert_eq!(path, ["personal_access_tokens", "self"]);
         return (
             200,
-            json!({"scopes": [if repository.settings.lacks_permission_for_statuses { "write_repository" } else { "api" }]}),
+            json!({"scopes": [if repository.settings.lacks_permission_for_statuses { "write_repository" } else { "api" }], "expires_at": "2027-02-03"}),
         );
     };
     match (method, rest) {

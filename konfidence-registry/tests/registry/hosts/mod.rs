@@ -60,12 +60,20 @@ on_doubles! {
     v51_v55_rules_against_automatic_merges_are_named: rules_against_merges on ["github"];
     v51_an_old_answer_allows_no_merge: old_answer on ["github"];
     v54_the_upper_pull_requests_of_a_stack_are_listed: stack on ["github"];
+    v83_the_end_of_a_token_is_read_once: token_expiry on ["github", "gitlab"];
     v55_a_rule_that_cannot_be_read_is_not_known: hidden_rule on ["github"];
     v55_gitlab_tells_the_scopes_and_who_may_merge: rules_of_gitlab on ["gitlab"];
 }
 
 async fn suite(double: &Double, git: &GitProgram) {
     conformance::run(git, &double.main).await;
+}
+
+async fn token_expiry(double: &Double, git: &GitProgram) {
+    for remote in [&double.main, &double.protected] {
+        assert_eq!(git.token_expiry(remote).await, "2027-02-03T00:00:00Z".parse().ok());
+    }
+    assert_eq!(double.repository().log.len(), 1);
 }
 
 async fn optional_check(double: &Double, git: &GitProgram) {

@@ -17,7 +17,9 @@ use kube::ResourceExt;
 
 use super::ownership::{Edit, StageFiles};
 use super::survey::{Branch, Content, Survey};
-use super::{AllPullRequests, Memory, repository_of};
+use super::{AllPullRequests, Memory, needs_statuses};
+use crate::access::repository_of;
+use crate::branches::Purpose;
 use crate::fields::{self, Values};
 use crate::grants::Grants;
 use crate::load::Read;
@@ -66,7 +68,7 @@ pub(super) async fn load(
 ) -> Result<Option<View>, StoreError> {
     let mut all = read.list(&Query::<DeploymentTarget>::all()).await?.items;
     all.retain(|stored| stored.spec.git.as_ref().is_some_and(|target| repository_of(&target.url) == repository));
-    let asking = all.iter().find(|stored| stored.spec.git.as_ref().is_some_and(|target| target.gate_all_pull_requests));
+    let asking = all.iter().find(|stored| needs_statuses(stored));
     let Some((asking, gates)) = asking.zip(domain.gates.get()) else { return Ok(None) };
     let job = memory.job.as_ref().map(RetriedJob::attempt);
     let mut view = View {
@@ -83,7 +85,11 @@ pub(super) async fn load(
         return Ok(Some(view));
     }
     let targets = granted(domain, read, all, &mut view).await?;
-    view.own = targets.values().filter_map(|(stored, _)| Some(Record::of(stored).pending?.branch)).collect();
+    for record in targets.values().map(|(stored, _)| Record::of(stored)) {
+        // No gate holds a revert.
+        let reverts = record.leftovers.into_iter().filter(|it| it.purpose == Purpose::Revert).map(|it| it.branch);
+        view.own.extend(reverts.chain(record.pending.map(|pending| pending.branch)));
+    }
     let mut reader =
         CaseReader { gates: &**gates, targets: &targets, stages: BTreeMap::new(), answers: BTreeMap::new() };
     for open in view.last.open.iter().filter(|open| view.last.awaits_statuses && !open.is_among(&view.own)) {
@@ -114,7 +120,7 @@ async fn granted(
             }
         };
         let Some(access) = grants.entry_for(&target) else { continue };
-        if target.gate_all_pull_requests && !remotes.contains_key(&target.branch) {
+        if !remotes.contains_key(&target.branch) && needs_statuses(&stored) {
             remotes.extend(grants.open(access).map(|(remote, _)| (target.branch.clone(), remote)));
         }
         let name = match target.app {
@@ -131,10 +137,15 @@ async fn granted(
         targets.insert(address, (stored, target));
     }
     for (name, remote) in remotes {
-        let stages = targets.iter().filter(|(_, (_, target))| target.branch == name).map(|(address, (_, target))| {
-            StageFiles { address: address.clone(), is_later: named_by(target).is_some(), fields: target.fields.clone() }
+        let on_branch = || targets.iter().filter(|(_, (_, target))| target.branch == name);
+        let leftovers = on_branch().flat_map(|(_, (stored, _))| Record::of(stored).leftovers).map(|it| it.branch);
+        let only = on_branch().all(|(_, (_, target))| !target.gate_all_pull_requests).then(|| leftovers.collect());
+        let stages = on_branch().map(|(address, (_, target))| StageFiles {
+            address: address.clone(),
+            is_later: named_by(target).is_some(),
+            fields: target.fields.clone(),
         });
-        view.branches.push(Arc::new(Branch { remote, stages: stages.collect() }));
+        view.branches.push(Arc::new(Branch { remote, stages: stages.collect(), only }));
     }
     Ok(targets)
 }

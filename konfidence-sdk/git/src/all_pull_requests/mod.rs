@@ -39,9 +39,11 @@ use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
 
 use self::load::{Snapshot, View};
 use self::survey::{Round, Survey};
+use crate::access::repository_of;
 use crate::grants::Grants;
 use crate::load::Read;
-use crate::{GitReleases, GitStore, access};
+use crate::record::Record;
+use crate::{GitReleases, GitStore};
 
 /// Maximum number of the pull requests of others that are examined, for each branch.
 pub(crate) const MAX_PULL_REQUESTS: usize = 100;
@@ -71,10 +73,11 @@ impl AllPullRequests {
     }
 }
 
-/// Returns the key of the repository of a target.
-fn repository_of(url: &str) -> String {
-    let (host, path) = access::identity(url);
-    format!("{host}/{path}")
+/// Returns whether a target asks for the statuses of all pull requests, or has a rollback whose record was lost (V84).
+fn needs_statuses(stored: &DeploymentTarget) -> bool {
+    stored.spec.git.as_ref().is_some_and(|target| {
+        target.gate_all_pull_requests || (target.pull_request && !Record::of(stored).leftovers.is_empty())
+    })
 }
 
 /// What a process remembers of one repository.
@@ -167,8 +170,8 @@ impl Domain for AllPullRequests {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         let target = KindUse::<DeploymentTarget, Self>::watched(|_, changed| {
-            let target = changed.readable().and_then(|it| it.spec.git.as_ref());
-            keys(target.filter(|target| target.gate_all_pull_requests).map(|target| repository_of(&target.url)))
+            let target = changed.readable().filter(|it| needs_statuses(it)).and_then(|it| it.spec.git.as_ref());
+            keys(target.map(|target| repository_of(&target.url)))
         });
         kinds.kind(target.paced(Duration::from_secs(5)));
         kinds.kind::<DeliveredStage>(KindUse::live().verbs([List]));

@@ -14,11 +14,13 @@ const STATUSES_IN_A_ROUND: usize = 25;
 /// The same for pull requests beyond the limit that are not known to be green. A flood must not use up the host's rate limit.
 const REFUSALS_IN_A_ROUND: usize = 2;
 
-/// A branch whose pull requests all get a status.
+/// A branch whose pull requests get a status.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Branch {
     pub(super) remote: Remote,
     pub(super) stages: Vec<StageFiles>,
+    /// The branches of the pull requests that get it, if not all do.
+    pub(super) only: Option<BTreeSet<String>>,
 }
 
 /// What is known about the head of a pull request.
@@ -117,6 +119,9 @@ impl Survey {
             // A gate that closes meanwhile is still shown on the known ones, if the host takes that.
             known.iter().map(|open| open.listed.clone()).collect()
         });
+        if let Some(only) = &branch.only {
+            listed.retain(|listed| listed.branch.as_ref().is_some_and(|branch| only.contains(branch)));
+        }
         listed.sort_by_key(|listed| (listed.branch.is_none(), std::cmp::Reverse(listed.request.number)));
         let has_same_stages = known.first().is_some_and(|open| open.branch.stages == branch.stages);
         let mut count = 0;
@@ -152,7 +157,7 @@ impl Survey {
                 self.has_more = true;
                 break;
             }
-            let Branch { remote, stages } = &*open.branch;
+            let Branch { remote, stages, .. } = &*open.branch;
             let later = stages.iter().filter(|stage| stage.is_later);
             let paths: BTreeSet<_> = later.flat_map(|stage| fields::files(&stage.fields)).collect();
             open.content = match git.changes(remote, &open.listed.request.head, &Vec::from_iter(paths)).await {

@@ -21,7 +21,7 @@ use crate::load::View;
 use crate::observe::kinds::{Application, Body, HelmRelease};
 use crate::observe::{Kind, Observed, argocd, condition};
 use crate::record::{Phase, Record, Release};
-use crate::{Action, Effect, GitReleases, GitStore, Remote, fields};
+use crate::{Action, Effect, GitReleases, GitStore, Remote, branches, fields};
 
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(1), INTERVAL);
 /// How often an open pull request is read.
@@ -137,12 +137,14 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         at_set_up: view.app.as_ref().and_then(|app| Versions::in_name(app.in_git.first_vector()?)),
         depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
         sides: if is_going_back { None } else { view.source.sides.clone() },
+        identity: if view.target.pull_request { branches::identity(&*view.stage) } else { String::new() },
         recorded,
         max_age,
         now,
         question,
     };
-    let is_write = exchange.question.pending.is_some() && exchange.resting_proposal().is_none();
+    let is_write = (exchange.question.pending.is_some() && exchange.resting_proposal().is_none())
+        || exchange.looks_for_leftovers();
     let step = Step::effect(Action::Exchange, Effect::Exchange(Key::of(&*view.stage), Box::new(exchange))).continuing();
     plan.steps.extend(if is_write { confirmed(view, vec![step]) } else { vec![step] });
 }

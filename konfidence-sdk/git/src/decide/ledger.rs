@@ -17,14 +17,14 @@ use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
 use super::watching::{Watch, with_all_components};
-use super::{eligibility, forms, rollbacks};
+use super::{eligibility, forms, outages, rollbacks};
 use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::image_name;
-use crate::record::Record;
+use crate::record::{Phase, Record};
 use crate::versions::vector_of;
-use crate::{Action, GitReleases, fields};
+use crate::{Action, GitReleases, access, branches, fields};
 
 /// Returns the write of the ledger, the history and the `hold`, unless the Stage has those already.
 ///
@@ -42,7 +42,7 @@ pub(super) fn write(
     let awaits_rollback = objections.iter().any(|objection| objection.effect == Effect::WaitsForRollback);
     let configuration = configuration(view, &stored, answer, now);
     let ledger = updated(view, &view.record, watch, now)
-        .map(|ledger| Ledger { configuration, awaits_rollback, ..ledger })
+        .map(|ledger| with_troubles(view, Ledger { configuration, awaits_rollback, ..ledger }, answer, now))
         .filter(|ledger| *ledger != stored);
     let history =
         eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
@@ -61,6 +61,25 @@ pub(super) fn write(
         stage.put(&HELD, hold);
     });
     (Some(Step::write(Action::NoteGit, write)), is_urgent)
+}
+
+/// Adds what an operator has to know about the repository and the pull requests (V81 to V84).
+fn with_troubles(view: &View, mut ledger: Ledger, answer: Option<&Answer>, now: Timestamp) -> Ledger {
+    let record = &view.record;
+    ledger.outage = outages::updated(view, ledger.outage, now);
+    ledger.proposes_revert = record
+        .pending
+        .as_ref()
+        .is_some_and(|it| it.release.phase == Phase::Proposing && view.is_active(&it.release.id));
+    if let Some(answer) = answer {
+        let end = answer.token_expiry.filter(|end| access::expires_soon(*end, now));
+        ledger.token_expiry = end.map(|end| (access::repository_of(&view.target.url), end));
+    }
+    if view.target.pull_request {
+        ledger.identity.get_or_insert_with(|| branches::identity(&*view.stage));
+    }
+    ledger.leftovers = record.leftovers.iter().map(|leftover| leftover.link.clone()).collect();
+    ledger
 }
 
 /// Returns the list of configuration that `answer` has read, or else the stored one (V70).

@@ -16,13 +16,32 @@ use crate::review::{LandscapeStage, review, without_references};
 const TITLE: &str = "{stage}: {action} {versions}";
 /// Begins the line that marks a commit as a release.
 pub(super) const VECTOR: &str = "Vector: ";
+const REASON: &str = "Reason: ";
+const ACTIONS: [&str; 3] = ["promote", "revert to", "roll back to"];
+
+/// Returns whether Konfidence has written `message`. A host may have indented it in a squashed commit, or kept only its title.
+pub(crate) fn is_of_release(message: &str) -> bool {
+    message.lines().any(|line| line.trim_start().starts_with(VECTOR) || has_action(line, &ACTIONS))
+}
+
+/// Returns whether such a message is that of a revert or a rollback.
+pub(crate) fn is_of_return(message: &str) -> bool {
+    message.lines().any(|line| line.starts_with(REASON) || has_action(line, &ACTIONS[1..]))
+}
+
+/// Returns whether `line` is the default title of an app's commit, with one of `actions`.
+fn has_action(line: &str, actions: &[&str]) -> bool {
+    let title = line.split_once(": ").filter(|(stage, _)| stage.contains('/') && !stage.contains(' '));
+    title.is_some_and(|(_, rest)| actions.iter().any(|action| rest.starts_with(&format!("{action} "))))
+}
 
 pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
+    let [promote, revert, roll_back] = ACTIONS;
     let action = match release.phase {
         Phase::Fencing => "withdraw",
-        _ if view.is_active(&release.id) => "revert to",
-        _ if view.is_rollback() => "roll back to",
-        _ => "promote",
+        _ if view.is_active(&release.id) => revert,
+        _ if view.is_rollback() => roll_back,
+        _ => promote,
     };
     let all = &view.target.fields;
     let changed =
@@ -38,12 +57,12 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
         _ => None,
     });
     if let Some(reason) = overtaken.or(view.abort().map(|abort| abort.to_string())) {
-        lines.push(format!("Reason: {}", without_references(&reason)));
+        lines.push(format!("{REASON}{}", without_references(&reason)));
     } else if let Some(promotion) = view.promotion.as_ref().filter(|_| release.id == view.wanted.id) {
         lines.push(format!("Promotion: {}", promotion.name_any()));
         if view.is_rollback() {
             lines.extend(promotion.value(&REQUESTED_BY).map(|user| format!("Requested-by: {user}")));
-            lines.extend(promotion.value(&ROLLBACK).map(|reason| format!("Reason: {}", without_references(&reason))));
+            lines.extend(promotion.value(&ROLLBACK).map(|reason| format!("{REASON}{}", without_references(&reason))));
         }
         lines.extend(view.approvers().iter().map(|approver| format!("Approved-by: {approver}")));
     }

@@ -14,6 +14,7 @@
 //! | `jobs` | when the repository is asked, and Argo CD is nudged |
 //! | `reports` | the conditions, from which delivery and users learn all that |
 //! | `ledger`, `arrival` | what the Stage shows of its versions, and of the commits that have brought them |
+//! | `outages` | since when the repository cannot be read or written |
 //!
 //! A decision that changes the record does little else, so every push, abort and report follows from a stored record.
 
@@ -25,7 +26,8 @@ mod guards;
 mod hotfixes;
 mod jobs;
 mod ledger;
-mod message;
+pub(crate) mod message;
+mod outages;
 mod release;
 mod reports;
 mod rollbacks;
@@ -136,7 +138,7 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
             candidate => candidate.and_then(|candidate| eligibility::hold(view, &candidate, &objections)),
         };
         let (note, is_urgent) = ledger::write(view, watch.as_ref(), (hold.as_ref(), &objections), answer, now);
-        if !is_urgent {
+        if !is_urgent && !watch.as_ref().is_some_and(|watch| watch.awaits_git) {
             // A vector's report may activate it, after which it no longer shows what it has replaced.
             plan.steps.extend(form.last_steps(view, now));
             plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));

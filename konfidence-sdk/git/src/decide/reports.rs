@@ -11,7 +11,7 @@ use konfidence_types::deployer::DeployerReason::{
     ChangedInGit, ClusterUnreachable, Deploying, DeploymentStalled, GitFailed, Held, InvalidLandscape, InvalidVector,
     Replaced, ReturnFailed, Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
 };
-use konfidence_types::git::{COMMIT, RELEASE_FAILED, UNREADY};
+use konfidence_types::git::{COMMIT, GIT_NOT_READ, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
 
 use super::watching::Watch;
@@ -193,7 +193,11 @@ impl Findings<'_> {
         let remark = remark.reduce(|all, next| format!("{all}; {next}")).map(|text| (VectorDeployed, text));
         let watch = self.watch.filter(|_| committed.is_some());
         let drift = watch.and_then(|watch| watch.changed_by_hand.clone()).map(|text| ("ChangedInCluster", text));
-        let cause = if watch.is_some_and(|watch| watch.has_failed) { RELEASE_FAILED } else { "OtherCause" };
+        let cause = match watch {
+            Some(watch) if watch.has_failed => RELEASE_FAILED,
+            Some(watch) if watch.is_uncompared => GIT_NOT_READ,
+            _ => "OtherCause",
+        };
         let named = |(reason, text): Verdict| (reason.as_str(), text);
         [
             (CHANGED_BY_HAND, self.edit().map(named).or(drift)),

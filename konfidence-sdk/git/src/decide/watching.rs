@@ -52,6 +52,10 @@ pub(super) struct Watch {
     pub(super) abort: Option<String>,
     /// The workloads that have lost their version.
     pub(super) changed_by_hand: Option<String>,
+    /// Whether a workload has another version, and git has not been read since.
+    pub(super) is_uncompared: bool,
+    /// Whether that read has only just begun, so that the reports stay as they are (V86).
+    pub(super) awaits_git: bool,
     pub(super) next_look: Timestamp,
 }
 
@@ -102,8 +106,13 @@ pub(super) fn watch(
     let drift = drifted.map(|row| row.text.clone()).reduce(|all, next| format!("{all}; {next}"));
     // The applier may have fetched a person's commit before we have, so git is read before anything is said about it.
     // The same holds for our own push or merge, which may have arrived without an answer.
-    let is_compared = is_explained && !(is_git_down && record.pending.is_some());
-    let verdict = if drift.is_some() && verdict.state == State::Old && !is_compared {
+    let is_compared = is_explained && !is_git_down;
+    let is_uncompared = drift.is_some() && verdict.state == State::Old && !is_compared;
+    let is_read_slow = view
+        .exchange
+        .as_ref()
+        .is_some_and(|(exchange, attempt)| attempt.is_running() && after(exchange.now, HISTORY_WAIT) <= now);
+    let verdict = if is_uncompared {
         Row {
             text: "a workload runs an unexpected version; Konfidence is checking \
                 whether someone committed that version to git"
@@ -136,6 +145,8 @@ pub(super) fn watch(
         is_scaled_to_zero: (verdict.state == State::Running).then(|| is_scaled_to_zero(view, &record, &release, now)),
         abort: None,
         changed_by_hand: drift.filter(|_| is_compared),
+        is_uncompared,
+        awaits_git: is_uncompared && !is_git_down && !is_read_slow && view.loss().is_none(),
         next_look: next_look(view, &release, &verdict, now),
     };
     record.committed = match failure.filter(|_| may_fail).map(|reason| foreign(&reason)) {

@@ -12,19 +12,23 @@ use kube::ResourceExt;
 use super::goal::{self, Goal};
 use super::{Obstacle, arrival, eligibility, forms, guards, hotfixes, message, release, vectors};
 use crate::PullRequestState::{Closed, Conflicting, Merged};
+use crate::branches::{self, Purpose};
 use crate::exchange::{Answer, Proposal, is_open};
 use crate::fields::{self, Values};
 use crate::load::View;
 use crate::record::{Aborted, Baseline, Edit, Event, Pending, Phase, Record, Release};
 use crate::versions::versions_in_name;
 
-/// Returns the record with the history that `answer` has read.
+/// Returns the record with the history and the leftovers that `answer` has read.
 pub(super) fn note_history(view: &View, mut record: Record, answer: Option<&Answer>) -> Record {
     let reading = answer.and_then(|answer| answer.readings.own.as_ref());
     if let Some(reading) =
         reading.filter(|it| record.history.as_ref() != Some(&it.history) && it.continues(&view.history()))
     {
         record.history = Some((*reading.history).clone());
+    }
+    if let Some((_, leftovers)) = answer.and_then(|answer| answer.leftovers.as_ref()) {
+        record.leftovers.clone_from(leftovers);
     }
     record
 }
@@ -176,7 +180,7 @@ fn settle(
     let Some(event) = event(view, &pending.release, standing, answer) else {
         let obstacle = answer.and_then(|answer| answer.proposal.as_ref()).map(|it| waiting(view, record, &pending, it));
         let fault = answer.and_then(|answer| answer.host_fault.as_ref());
-        let obstacle = obstacle.or(fault.map(|why| Obstacle::Write((GitFailed, foreign(why)))));
+        let obstacle = obstacle.or(fault.map(|why| Obstacle::Write((GitFailed, foreign(&why.to_string())))));
         let is_proposed = pending.release.phase == Phase::Proposing;
         let link = pending.release.link.clone().filter(|_| is_proposed);
         record.pending = Some(pending);
@@ -328,12 +332,17 @@ fn begin(
     release.note = release::note_on_return(record).filter(|_| release.goes_back);
     release.phase = if view.target.pull_request { Phase::Proposing } else { Phase::Pushing };
     let attempt = fnv(&format!("{:?} {} {}", view.deployment_target.uid(), record.serial, answer.head), 8);
+    let purpose = match release.goes_back {
+        true if view.is_active(&release.id) => Purpose::Revert,
+        true => Purpose::Rollback,
+        false => Purpose::Release,
+    };
     record.pending = Some(Pending {
         repository: Some((view.target.url.clone(), view.target.branch.clone())),
         parent: answer.head.clone(),
         message: message::of(view, record, &release),
         description: message::description(view, record, &release, now).unwrap_or_default(),
-        branch: format!("konfidence/{}-{attempt}", goal.stage_vector.id),
+        branch: branches::name(&release.id, &attempt, purpose, &branches::identity(&*view.stage)),
         number: None,
         head: None,
         head_seen: None,

@@ -4,6 +4,8 @@ use serde_json::Value;
 
 use super::ReleaseCheck;
 use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
+use super::flux::has_replaced_value;
+use super::rendered::has_old_chart;
 use crate::observe::argocd::{
     cannot_compare, failed_hydration, has_compared_its_spec, has_resource, health_word, is_retrying, operation,
     out_of_sync, phase, result, sources, syncs_by_itself, title,
@@ -65,8 +67,15 @@ fn is_about_own_manifests(hydration: &Value, application: &Body) -> bool {
     !folder.is_empty() && message.split(&path).skip(1).any(|rest| rest.starts_with([' ', '/', '`', ':']))
 }
 
+pub(super) fn awaits_parent(child: &Observed) -> String {
+    format!("{} has not received the new version from its parent Application or ApplicationSet yet", child.name)
+}
+
 /// Returns what keeps the Application from having applied the release.
 fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Option<(State, String)> {
+    if has_replaced_value(check, application) || check.changed().any(|it| has_old_chart(check, it, application)) {
+        return Some((Old, awaits_parent(object)));
+    }
     let operation = operation(application);
     let argo_application = &object.name;
     let name = &object.name.object;

@@ -44,7 +44,7 @@ pub(super) fn has(release: &Body, field: &GitField, values: &Values) -> bool {
 }
 
 /// Returns whether the spec of an object still has a value that the release replaces, and no new one.
-fn has_replaced_value(check: &ReleaseCheck<'_>, release: &Body) -> bool {
+pub(super) fn has_replaced_value(check: &ReleaseCheck<'_>, release: &Body) -> bool {
     let Release { replaced, values, .. } = check.release;
     let changed = fields::differing(&check.target.fields, replaced, values);
     changed.iter().any(|field| has(release, field, replaced))

@@ -127,8 +127,15 @@ impl<'a> ReleaseCheck<'a> {
         let own: Vec<_> = observed.iter().filter(|object| object.shared_with.is_none()).collect();
         for object in &own {
             table.fetched_by.extend((self.has_fetched(object) == Some(true)).then(|| object.name.to_string()));
-            table.rows.extend(self.applier_row(object));
-            table.rows.extend(object.workloads.iter().filter_map(|workload| pods::row(self, workload)));
+            let applier = self.applier_row(object);
+            let is_unapplied = !self.has_run() && applier.as_ref().is_some_and(|row| row.state == State::Old);
+            table.rows.extend(applier);
+            // A new chart may change any workload, but one that has failed before the chart is applied is the last version's.
+            let rows = object.workloads.iter().filter_map(|workload| {
+                pods::row(self, workload)
+                    .filter(|row| row.state < State::Applied || !is_unapplied || self.has_reached(workload))
+            });
+            table.rows.extend(rows);
         }
         for component in &self.components {
             let (mut rows, seen_in) = images::rows(self, component, &own);

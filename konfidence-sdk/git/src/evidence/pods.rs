@@ -17,6 +17,12 @@ impl ReleaseCheck<'_> {
             || workload.images.iter().any(|image| self.is_new_image(image))
     }
 
+    /// Returns whether a workload has a new image of the release, or a pod that the release has made.
+    pub(super) fn has_reached(&self, workload: &Workload) -> bool {
+        workload.images.iter().any(|image| self.is_new_image(image))
+            || workload.pods.iter().any(|pod| self.has_made(workload, pod))
+    }
+
     /// Returns whether the release has made a pod. Admission may have rewritten its image, so a new template counts too.
     fn has_made(&self, workload: &Workload, pod: &Pod) -> bool {
         let is_new_template = !self.release.baseline.templates.contains(&pod.template);

@@ -3,7 +3,6 @@
 //! A parent is synced and healthy once it has applied an ApplicationSet or a HelmRelease, whatever becomes of that.
 
 use konfidence_types::git::GitField;
-use serde_json::Value;
 
 use super::images::Component;
 use super::statuses::{applied, is_same_chart_version};
@@ -24,6 +23,20 @@ pub(super) struct Applier<'a> {
 
 fn unconfirmable(text: String) -> Row {
     Row { is_unconfirmable: true, ..Row::applier(State::Unknown, text) }
+}
+
+fn has_chart(application: &Body, version: &str) -> bool {
+    let sources = observe::argocd::sources(&application.spec);
+    sources.iter().any(|source| is_same_chart_version(text(&source["targetRevision"]), version))
+}
+
+/// Returns whether the spec of an Application still names the version of a chart that the release replaces.
+pub(super) fn has_old_chart(check: &ReleaseCheck<'_>, component: &Component<'_>, application: &Body) -> bool {
+    let replaced = fields::version_of(&check.target.fields, component.name, &check.release.replaced);
+    let is_wanted = |old: &_| check.components.iter().any(|it| it.image.is_none() && it.version == *old);
+    component.image.is_none()
+        && !has_chart(application, &component.version.tag)
+        && replaced.is_some_and(|old| !is_wanted(&old) && has_chart(application, &old.tag))
 }
 
 impl Applier<'_> {
@@ -64,20 +77,13 @@ impl Applier<'_> {
             let has_synced = argocd::is_our_sync(check, object, body) && observe::argocd::phase(body) == "Succeeded";
             return (is_old_argo_cd && has_job && has_synced).then(|| self.read())?;
         }
-        let sources = observe::argocd::sources(&body.spec);
-        let names = |version: &str| {
-            sources.iter().any(|source: &Value| is_same_chart_version(text(&source["targetRevision"]), version))
-        };
-        if names(&component.version.tag) {
+        if has_chart(body, &component.version.tag) {
             return self.rendered(&object.installers());
         }
-        let replaced = fields::version_of(&check.target.fields, component.name, &check.release.replaced);
-        let is_other_charts = |old: &_| check.components.iter().any(|it| it.image.is_none() && it.version == *old);
-        if replaced.is_some_and(|old| !is_other_charts(&old) && names(&old.tag)) {
-            let (child, version) = (&object.name, component.label());
-            let text = format!("{child} has not received {version} from its parent Application or ApplicationSet yet");
-            return Some(Row::applier(State::Old, text));
+        if has_old_chart(check, component, body) {
+            return Some(Row::applier(State::Old, argocd::awaits_parent(object)));
         }
+        let sources = observe::argocd::sources(&body.spec);
         let is_in_folder = |field: &&&GitField| {
             let mut folders = sources.iter().filter_map(|it| it["path"].as_str()).map(|it| it.trim_matches(['.', '/']));
             folders.any(|folder| folder.is_empty() || field.file.starts_with(&format!("{folder}/")))

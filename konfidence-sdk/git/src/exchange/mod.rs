@@ -3,6 +3,7 @@
 pub(crate) mod description;
 mod history;
 mod inputs;
+pub(crate) mod leftovers;
 mod merging;
 mod origin;
 mod proposal;
@@ -25,7 +26,7 @@ pub(crate) use turns::Turns;
 use crate::configuration::Sides;
 use crate::fault::Fault;
 use crate::fields::{self, Values};
-use crate::record::{Baseline, Pending, Phase};
+use crate::record::{Baseline, Leftover, Pending, Phase};
 use crate::{Commit, Files, Git, GitError, LoggedCommit, Remote};
 
 const AUTHOR: &str = "Konfidence <noreply@konfidence.cloud>";
@@ -75,6 +76,8 @@ pub struct Exchange {
     pub(crate) last: Option<Arc<Answer>>,
     /// The files of the earlier stages, whose versions have allowed the pending commit.
     pub(crate) depends_on: Vec<String>,
+    /// What marks the branches of the Stage's pull requests.
+    pub(crate) identity: String,
     /// Zero for a new question. A repetition may use the head that another stage has fetched.
     pub(crate) max_age: Duration,
     /// When it was decided on.
@@ -95,7 +98,11 @@ pub(crate) struct Answer {
     pub(crate) baseline: Option<Baseline>,
     pub(crate) proposal: Option<Proposal>,
     /// Why the pending pull request could not be read, opened or closed. The branch has been read all the same (V52).
-    pub(crate) host_fault: Option<String>,
+    pub(crate) host_fault: Option<GitError>,
+    /// The reverts and rollbacks that the record with this serial does not have. `None`: that is not known.
+    pub(crate) leftovers: Option<(u64, Vec<Leftover>)>,
+    /// When the token expires, if the host has told that.
+    pub(crate) token_expiry: Option<Timestamp>,
     /// The commit of another writer that has set the values, if that was found.
     pub(crate) origin: Option<Origin>,
     pub(crate) readings: Readings,
@@ -111,7 +118,12 @@ pub(crate) struct Answer {
 
 impl Exchange {
     /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
-    pub(crate) async fn run(self, git: Arc<dyn Git>, turns: Arc<Turns>) -> Result<Arc<Answer>, Fault> {
+    pub(crate) async fn run(
+        self,
+        git: Arc<dyn Git>,
+        turns: Arc<Turns>,
+        lists: Arc<leftovers::Lists>,
+    ) -> Result<Arc<Answer>, Fault> {
         let git = &*git;
         let Question { remote, target, pending, .. } = &self.question;
         let mut answer = Answer::default();
@@ -122,7 +134,7 @@ impl Exchange {
             match self.act(git, &turns, pending).await {
                 Ok(acted) => (pushed, answer.proposal) = acted,
                 Err(why) if matches!(pending.release.phase, Phase::Pushing | Phase::Fencing) => return Err(why.into()),
-                Err(why) => answer.host_fault = Some(why.to_string()),
+                Err(why) => answer.host_fault = Some(why),
             }
         }
         let max_age = match acting.map(|pending| &pending.release.phase) {
@@ -176,6 +188,8 @@ impl Exchange {
                 ),
             };
         }
+        answer.leftovers = self.sweep(git, &lists, &answer).await.map(|kept| (self.question.serial, kept));
+        answer.token_expiry = git.token_expiry(remote).await;
         Ok(Arc::new(answer))
     }
 

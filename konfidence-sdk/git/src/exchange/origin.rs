@@ -106,6 +106,7 @@ mod tests {
         let target = json!({"url": remote.url, "branch": "main", "fields": fields, "observe": []});
         let target = serde_json::from_value(target).unwrap();
         let mut exchange = Exchange {
+            identity: String::new(),
             question: Question {
                 remote,
                 target,
@@ -131,10 +132,11 @@ mod tests {
             now: jiff::Timestamp::UNIX_EPOCH,
         };
         git.commit("main", "dev.yaml", "tag: v1");
-        exchange.last = Some(block_on(exchange.clone().run(Arc::new(git.clone()), Arc::default())).unwrap());
+        exchange.last =
+            Some(block_on(exchange.clone().run(Arc::new(git.clone()), Arc::default(), Arc::default())).unwrap());
         let of_bot = git.commit("main", "dev.yaml", "tag: v2");
         git.commit("main", "README.md", "a later commit");
-        let answer = block_on(exchange.run(Arc::new(git), Arc::default())).unwrap();
+        let answer = block_on(exchange.run(Arc::new(git), Arc::default(), Arc::default())).unwrap();
         assert_eq!(answer.origin.as_ref().map(|origin| &origin.commit.id), Some(&of_bot));
     }
 

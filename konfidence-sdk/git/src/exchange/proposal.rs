@@ -49,8 +49,8 @@ pub(super) enum Content {
 /// After so many polls without a change, the host is asked about an app's pull request only in one of as many.
 const RESTING: u32 = 15;
 
-const CLOSING: &str = "Konfidence has closed this pull request, because the stage has changed since it was opened, or \
-    has to be rolled back. The pull request's branch is kept, with any commits that were added to it.";
+const CLOSING: &str = "Konfidence has closed this pull request, because the stage has changed since it was opened, has \
+    to be rolled back, or has closed a gate while the pull request was being opened. The pull request's branch is kept, with any commits that were added to it.";
 
 impl Proposal {
     /// Returns whether it has more than the commit that was `pushed`.

@@ -56,7 +56,9 @@ pub(crate) fn is_same_place(one: &GitField, other: &GitField) -> bool {
 
 /// Returns what a live object has at the field's path, if that has the field's form. `spec` is the object's spec.
 pub(crate) fn value_in_spec(field: &GitField, spec: &Value) -> Option<String> {
-    let segments = path::parse(field.path.as_ref()?.strip_prefix("spec.")?)?;
+    let path = field.path.as_ref()?.strip_prefix("spec.")?;
+    // An Application gets its spec from the template of its ApplicationSet.
+    let segments = path::parse(path.strip_prefix("template.spec.").unwrap_or(path))?;
     let value = segments.iter().try_fold(spec, |value, segment| match segment {
         Segment::Key(key) => value.get(key),
         Segment::Element(key, wanted) => value.as_array()?.iter().find(|element| element[key] == *wanted),

@@ -31,8 +31,9 @@ pub(crate) fn with_tag(field: &GitField, text: &str) -> Option<(String, String)>
     let word = text[..span.start].rfind([' ', '\t', '\n', '"', '\'', '[', ',']).map_or(0, |gap| gap + 1);
     let before = &text[word..span.start + form::prefix(form::text(field)).len()];
     let repository = if before.is_empty() { beside(field, text).unwrap_or_default() } else { before.into() };
+    let repository = global_registry(field, text).map_or(repository.clone(), |host| format!("{host}/{repository}"));
     let versions = Versions::from_iter([(&field.component, version)]);
-    Some((tag(versions.get(&field.component)?).into(), without_secrets(&repository)))
+    Some((tag(versions.get(&field.component)?).into(), shortened(&without_secrets(&repository)).into()))
 }
 
 /// Returns the field in a revision from before the set-up, where its path or its form had another repository in it.
@@ -59,6 +60,21 @@ fn beside(field: &GitField, text: &str) -> Option<String> {
     if parts.is_empty() { element.map(|(_, name)| name.into()) } else { Some(parts.join("/")) }
 }
 
+/// Returns the registry that the values of a chart give all its images.
+fn global_registry<'a>(field: &GitField, text: &'a str) -> Option<&'a str> {
+    let path = field.path.as_deref().filter(|_| !form::is_chart(field))?;
+    let starts = [""].into_iter().chain(path.match_indices('.').map(|(end, _)| &path[..=end]));
+    let mut paths =
+        starts.flat_map(|start| ["imageRegistry", "image.registry"].map(|key| format!("{start}global.{key}")));
+    paths.find_map(|path| scalar(field, &path, text).filter(|host| !host.is_empty()))
+}
+
+/// Returns the shortest name of an image on Docker Hub.
+fn shortened(repository: &str) -> &str {
+    let name = ["docker.io/", "index.docker.io/"].iter().find_map(|host| repository.strip_prefix(host));
+    name.unwrap_or(repository).trim_start_matches("library/")
+}
+
 /// A repository is stored on the Stage, so it keeps neither the user nor the query of a URL.
 fn without_secrets(repository: &str) -> String {
     let address = repository.split('?').next().unwrap_or_default().trim_end_matches([':', '@']);
@@ -74,6 +90,8 @@ mod tests {
         for (path, value, text, expected) in [
             ("image.tag", "{tag}", "image: {registry: r.io, repository: a/web, tag: v1}", "r.io/a/web"),
             ("image.tag", "{tag}", "image: {tag: v1}", ""),
+            ("v.a.tag", "{tag}", "v: {global: {imageRegistry: r.io}, a: {repository: web, tag: v1}}", "r.io/web"),
+            ("image.tag", "{tag}", "image: {repository: docker.io/library/web, tag: v1}", "web"),
             ("tag", "{tag}", "{name: web, tag: v1}", ""),
             ("imageTag", "{tag}", "{imageName: a/web, imageTag: v1}", "a/web"),
             ("image", "web:{tag}", "image: 'r.io/a/web:v1'", "r.io/a/web"),

@@ -191,6 +191,11 @@ pub trait Git: Send + Sync + 'static {
         Err(GitError::Refused(format!("the branch protection rules of {} cannot be read", remote.url)))
     }
 
+    /// Returns when the token expires, if the host tells that. It is called at every poll, so it should rarely ask the host.
+    async fn token_expiry(&self, _remote: &Remote) -> Option<jiff::Timestamp> {
+        None
+    }
+
     /// Returns the commits that `to` has and `from` lacks, newest first, and at most fifty.
     async fn log(&self, remote: &Remote, _from: &str, _to: &str) -> Result<Vec<LoggedCommit>, GitError> {
         Err(GitError::Refused(format!("the history of {} cannot be read", remote.url)))

@@ -1,5 +1,6 @@
 //! What an admin's commands do with a project's repository: they store its credentials, try them, and close pull requests.
 
+use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::delivery::DeploymentTarget;
@@ -73,7 +74,12 @@ pub async fn close_pull_request(
 }
 
 /// Returns the findings about each branch of `stages` (V55). A repository on this machine has no host.
-pub async fn examine_host(git: &dyn Git, secret: &Secret, stages: &[(&str, &GitTarget)]) -> Vec<HostFinding> {
+pub async fn examine_host(
+    git: &dyn Git,
+    secret: &Secret,
+    stages: &[(&str, &GitTarget)],
+    now: Timestamp,
+) -> Vec<HostFinding> {
     let mut stages: Vec<_> = stages.iter().filter(|(_, target)| !target.url.starts_with("file:")).copied().collect();
     stages.sort_by_key(|(_, target)| &target.branch);
     let mut findings = Vec::new();
@@ -88,7 +94,15 @@ pub async fn examine_host(git: &dyn Git, secret: &Secret, stages: &[(&str, &GitT
             rules: git.branch_rules(&remote).await,
             open_pull_requests: listed.map(|listed| listed.map(|all| all.len())),
         };
-        for finding in setup.findings() {
+        let expiry = git.token_expiry(&remote).await.map(|end| {
+            let text = format!("the git token expires on {}", end.strftime("%F"));
+            if access::expires_soon(end, now) {
+                HostFinding::Warning(format!("{text}; run `konfidence setup` with a new one in KONFIDENCE_GIT_TOKEN"))
+            } else {
+                HostFinding::Fine(text)
+            }
+        });
+        for finding in setup.findings().into_iter().chain(expiry) {
             findings.extend((!findings.contains(&finding)).then_some(finding));
         }
     }
@@ -96,8 +110,13 @@ pub async fn examine_host(git: &dyn Git, secret: &Secret, stages: &[(&str, &GitT
 }
 
 /// Returns the lines of a set-up's plan about all that is not known to work.
-pub async fn remarks_on_host(git: &dyn Git, secret: &Secret, stages: &[(&str, &GitTarget)]) -> Vec<String> {
-    let lines = examine_host(git, secret, stages).await.into_iter().filter_map(|finding| match finding {
+pub async fn remarks_on_host(
+    git: &dyn Git,
+    secret: &Secret,
+    stages: &[(&str, &GitTarget)],
+    now: Timestamp,
+) -> Vec<String> {
+    let lines = examine_host(git, secret, stages, now).await.into_iter().filter_map(|finding| match finding {
         HostFinding::Fine(_) => None,
         HostFinding::NotChecked(text) => Some(format!("not checked: {text}")),
         HostFinding::Warning(text) => Some(format!("note: {text}")),

@@ -16,6 +16,7 @@ use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};
 use serde::{Deserialize, Serialize};
 
+use crate::branches::Purpose;
 use crate::fields::Values;
 use crate::versions::Versions;
 
@@ -55,6 +56,18 @@ pub(crate) struct Record {
     /// The rejected promotion that has last aborted a held vector. It does not abort the retry as well.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rejected_offer: Option<String>,
+    /// The Stage's open reverts and rollbacks whose record was lost (V84).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) leftovers: Vec<Leftover>,
+}
+
+/// An open pull request of the Stage that is not the pending one.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Leftover {
+    pub(crate) purpose: Purpose,
+    pub(crate) branch: String,
+    pub(crate) number: u64,
+    pub(crate) link: String,
 }
 
 impl Record {

@@ -3,6 +3,7 @@
 mod apps;
 mod new_rules;
 mod plan;
+mod predecessor;
 mod push;
 mod setup;
 mod teardown;
@@ -17,6 +18,7 @@ use konfidence_types::{Stage, VectorTemplate, condition};
 use kube::ResourceExt;
 
 pub use self::plan::{SetupPlan, SetupRequest};
+pub use self::predecessor::Predecessor;
 pub use self::setup::SetupHost;
 pub use self::teardown::{TeardownHost, TeardownPlan};
 use super::entry::Entry;

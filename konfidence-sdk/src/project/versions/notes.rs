@@ -79,6 +79,16 @@ pub(super) fn of_new_apps(template: &VectorTemplate) -> Vec<Note> {
     lines.map(|line| Note { apps: Vec::new(), stage: String::new(), state: State::Held, text: line.into() }).collect()
 }
 
+/// Returns a note if the token of the project's repository expires soon (V83).
+pub(super) fn of_token(stages: &[LandscapeStage]) -> Option<Note> {
+    let (repository, end) = stages.iter().find_map(|stage| stage.ledger.token_expiry.as_ref())?;
+    let text = format!(
+        "the git token for {repository} expires on {}; have an admin run `konfidence setup` with a new one",
+        end.strftime("%F")
+    );
+    Some(Note { apps: Vec::new(), stage: String::new(), state: State::Running, text })
+}
+
 /// Combines the problems and remarks that a Stage reports, mainly in its conditions, into a single note.
 pub fn summary(project: &str, landscape_stage: &LandscapeStage) -> Note {
     let (state, apps) = affected(landscape_stage);
@@ -124,6 +134,12 @@ pub(super) fn of_conditions(landscape_stage: &LandscapeStage, worst: State) -> V
     let aftermath = unmet(RETURNED).or(unmet(SERVING).filter(|_| is_aborted));
     texts.extend(aftermath.map(|condition| condition.message.clone()));
     texts.extend(reported(stage, REMARKS).map(|remarks| remarks.message.clone()));
+    texts.extend(landscape_stage.ledger.leftovers.iter().map(|link| {
+        format!(
+            "the pull request {link} takes a version back, and Konfidence no longer follows it, for example after a \
+             restore; merge it, or close it"
+        )
+    }));
     if InGit::of(stage).is_read_only {
         let text = "read-only: another tool updates this stage's versions in git, so Konfidence applies no gates and \
                     cannot roll back";

@@ -1,5 +1,6 @@
 //! Single stories whose messages and times the generated histories do not look at.
 
+use konfidence_sdk::git::project::internal::{OutageCause, Signals};
 use konfidence_sdk::types::Stage;
 use serde_json::json;
 
@@ -107,6 +108,34 @@ fn v15_a_workload_that_has_lost_its_version_is_named() {
     shop.workloads.apply(&shop.first, shop.now());
     shop.says_within(30, "Deployment seen/web runs web v1, but git has v2");
     assert!(!shop.is_ready());
+}
+
+#[test]
+fn v81_v86_no_version_is_called_wrong_while_git_is_down() {
+    let mut shop = shop(Values);
+    shop.release(&[("web", "v2")]);
+    shop.says_within(120, ACTIVE);
+    shop.world.host.state().is_down = true;
+    shop.workloads.apply(&shop.first, shop.now());
+    shop.says_within(60, "GitNotRead");
+    shop.wait(120);
+    assert!(!shop.is_ready() && !shop.world.conditions().contains("but git has"));
+    let outage = |shop: &Shop| Signals::of(&serde_json::from_value(shop.world.get::<Stage>()).unwrap()).outage;
+    assert_eq!(outage(&shop), Some(("git.example/deploy".into(), OutageCause::HostUnavailable)));
+    shop.world.host.state().is_down = false;
+    shop.says_within(60, "runs web v1, but git has v2");
+    assert_eq!(outage(&shop), None);
+}
+
+#[test]
+fn v83_a_token_is_reported_two_weeks_before_its_end() {
+    let mut shop = shop(Values);
+    for (days, is_reported) in [(15, false), (14, true), (90, false)] {
+        shop.world.host.state().token_expiry = jiff::Timestamp::from_second(shop.now() + days * 86_400).ok();
+        shop.wait(60);
+        let signals = Signals::of(&serde_json::from_value(shop.world.get::<Stage>()).unwrap());
+        assert_eq!(signals.expiring_token.is_some(), is_reported, "{days}");
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod configuration;
 mod evidence;
 mod gates;
+mod recovery;
 mod released;
 mod world;
 

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Marked;
 use super::configuration::Comparison;
+use super::outages::Outage;
 use crate::internal::versions::{Versions, committed_changes};
 
 /// Stage: written by the domain `git`.
@@ -53,6 +54,21 @@ pub struct Ledger {
     /// The merge that has brought the first entry, if its pull request was held (V54). Policy enters it into the journal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub forced: Option<ForcedMerge>,
+    /// The last time that the repository could not be read or written (V81).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outage: Option<Outage>,
+    /// Whether the pull request of a revert waits for its merge (V82).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub proposes_revert: bool,
+    /// The repository and the end of its token, once that is near (V83).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_expiry: Option<(String, Timestamp)>,
+    /// What marks the branches of the Stage's pull requests. It stays the same through a restore (V84).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<String>,
+    /// The pages of its open reverts and rollbacks whose record was lost.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub leftovers: Vec<String>,
     /// The versions of the assembled vectors among the entries, and of the one that the Stage asks for.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub assembled: BTreeMap<String, Versions>,

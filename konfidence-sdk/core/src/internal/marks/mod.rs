@@ -42,6 +42,7 @@ pub mod holds;
 pub mod incidents;
 pub mod journal;
 pub mod ledger;
+pub mod outages;
 pub mod remote;
 pub mod rollbacks;
 pub mod version_history;

@@ -3,7 +3,7 @@
 /// Maximum number of seconds for which a check waits.
 const MAX_WAIT: i64 = 15 * 60;
 
-/// The units of PromQL in seconds. A number without one counts in seconds too.
+/// The units of a query in seconds. A number without one counts in seconds too.
 const UNITS: [(&str, i64); 8] =
     [("ms", 0), ("s", 1), ("", 1), ("m", 60), ("h", 3600), ("d", 86_400), ("w", 604_800), ("y", 31_536_000)];
 

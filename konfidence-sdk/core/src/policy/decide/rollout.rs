@@ -75,7 +75,9 @@ impl Rules<'_> {
             return Ok(());
         };
         let until = self.gates.next_change(&gates);
-        until.into_iter().for_each(|time| self.plan.wake_at(time));
+        if let Some(time) = until {
+            self.plan.wake_at(time);
+        }
         let allowance =
             Allowance { activation: id, traffic: 100, digest: digest.into(), until, ..Allowance::default() };
         let stored = self.view.stage.value(&OVERTAKEN_ALLOWANCE);

@@ -20,6 +20,8 @@ use kube::core::ResourceExt;
 
 use super::creation::Creation;
 use super::{Deciding, NeededChecks};
+use crate::internal::marks::Marked;
+use crate::internal::marks::apps::ADOPTED;
 use crate::internal::marks::holds::{Hold, is_renewal};
 use crate::promotion::objects::dropped_fields::dropped_gate;
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
@@ -128,7 +130,8 @@ impl Deciding<'_> {
             return Ok(Creation::Pinned { promotion: newest.name() });
         }
         let mut here = self.members.iter().rev().filter(|member| member.stored.spec.target == *wanted);
-        let newest_here = here.find(|member| !is_renewal(&member.stored));
+        // An adoption says nothing about the source's vector, and each restore without statuses creates one.
+        let newest_here = here.find(|member| !is_renewal(&member.stored) && !member.stored.has(&ADOPTED));
         if let Some(rejected) =
             newest_here.filter(|newest| newest.viewed == Phase::Rejected && newest.vector() == source.vector)
         {

@@ -47,8 +47,13 @@ impl Reconciler<Promotions> {
         let mut found = StageNamespaces::default();
         // References are resolved within a snapshot; this one belongs to no config.
         let mut snapshot = Snapshot::empty(Key::new(project, ""));
-        for landscape in list::<Landscape, _>(&read, project, &mut found.problems).await? {
+        for mut landscape in list::<Landscape, _>(&read, project, &mut found.problems).await? {
             let name = landscape.name_any();
+            // After a restore it has no status until the controllers run. The labels of the namespace still have to name it.
+            if landscape.status.as_ref().is_none_or(|status| status.namespace.is_none()) {
+                let restored = Arc::make_mut(&mut landscape);
+                restored.status.get_or_insert_default().namespace.clone_from(&restored.spec.namespace);
+            }
             if let Some(namespace) = recorded_namespace(&landscape).filter(|namespace| is_valid_name(namespace)) {
                 match read.get(&Key::cluster(namespace)).await {
                     Ok(seen) => _ = snapshot.namespaces.insert(namespace.to_owned(), seen),

@@ -62,7 +62,7 @@ fn v52_the_branch_decides_while_the_hosts_api_fails() {
     ] {
         let view = view("v2");
         let mut answer = answer(&view, in_git);
-        answer.host_fault = Some("a rate limit".into());
+        answer.host_fault = Some(crate::GitError::Unavailable("a rate limit".into()));
         let case = format!("{phase:?}, {standing:?}, git has {in_git}");
         assert_eq!(event(&view, &release(&view, "v2", phase), standing, Some(&answer)), expected, "{case}");
     }

@@ -56,7 +56,12 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         let troubles = examination.findings.iter().filter_map(|finding| finding.as_ref().err());
         summary.extend(troubles.chain(&gates.warnings).map(|why| format!("warning: {why}")));
         let targets: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-        summary.extend(remarks_on_host(&*request.git, &secret, &targets).await);
+        summary.extend(remarks_on_host(&*request.git, &secret, &targets, entry.promotions().clock().now()).await);
+        let of_apps: Vec<_> = expansion.stages.iter().map(|it| (&*it.environment.name, &it.target)).collect();
+        let predecessor = Box::pin(self.predecessor(&*request.git, &secret, &of_apps)).await?;
+        summary.extend_from_slice(&predecessor.lines);
+        summary.extend(summary::of_candidates(&expansion).filter(|_| predecessor.is_rebuilt));
+        let others = predecessor.pull_requests.iter().map(|request| Err(request.describe())).collect();
         summary.extend(gates.loosened.iter().map(|sentence| format!("setup loosens a gate or check: {sentence}")));
 
         let mut common = vec![json!(secret)];
@@ -72,11 +77,13 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         Ok(SetupPlan {
             table: [vec![header.collect()], expansion.table()].concat(),
             notes: expansion.remarks.clone(),
-            findings: [summary::findings(&expansion, &changes, &gates), examination.findings].concat(),
+            findings: [summary::findings(&expansion, &changes, &gates), examination.findings, others].concat(),
             project: self.name.clone(),
             git: request.git.clone(),
             stages: PlannedStage::all(&expansion),
             may_loosen: false,
+            may_close: false,
+            predecessor,
             removed: if request.prunes { changes.gone.values().cloned().collect() } else { Vec::new() },
             stopped: stopped.map(|stage| Key::new(&stage.environment.namespace, &stage.app)).collect(),
             auto_join: record

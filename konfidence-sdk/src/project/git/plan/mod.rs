@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::Stage;
 use serde_json::Value;
 
+use super::Predecessor;
 use super::apps::PlannedStage;
 use crate::git::project::internal::GateChanges;
 use crate::git::{Clusters, Credentials, Git};
@@ -95,6 +96,8 @@ pub struct SetupPlan {
     stages: Vec<PlannedStage>,
     gates: GateChanges,
     may_loosen: bool,
+    predecessor: Predecessor,
+    may_close: bool,
     removed: Vec<Key<Stage>>,
     /// The Stages that become held or read-only, and so would leave a pull request behind.
     stopped: Vec<Key<Stage>>,
@@ -113,5 +116,17 @@ impl SetupPlan {
     /// If that list is not empty, applying the plan fails unless this method was called first.
     pub fn allow_loosening(&mut self) {
         self.may_loosen = true;
+    }
+
+    /// Returns whether the [`summary`](Self::summary) lists a pull request of another installation that the setup can
+    /// close.
+    pub fn has_other_pull_requests(&self) -> bool {
+        self.predecessor.has_closable()
+    }
+
+    /// Confirms that the other installation no longer runs, so that the setup closes those pull requests. It never
+    /// closes a revert or a rollback.
+    pub fn close_other_pull_requests(&mut self) {
+        self.may_close = true;
     }
 }

@@ -27,6 +27,26 @@ pub(super) fn of_changes(
     lines
 }
 
+/// Names the versions that a stage lacks of its source. In a new project, each of them needs an approval (V34).
+pub(super) fn of_candidates(expansion: &Expansion<'_>) -> Option<String> {
+    let mut waiting = Vec::new();
+    for stages in expansion.stages.chunk_by(|one, other| one.app == other.app) {
+        for stage in stages {
+            let source = stage.target.app.as_ref().filter(|app| !app.read_only).and_then(|app| app.source.as_ref());
+            let source = stages.iter().find(|other| Some(&other.environment.name) == source);
+            let versions = source.into_iter().flat_map(|source| &source.versions);
+            let differing = versions.filter(|(name, version)| stage.versions.get(*name) != Some(version));
+            waiting.extend(differing.map(|(name, version)| format!("{name} {version} for {}", stage.environment.name)));
+        }
+    }
+    (!waiting.is_empty()).then(|| {
+        format!(
+            "warning: no version is released at once; these wait for an approval, even if they were rejected before: {}",
+            waiting.join(", ")
+        )
+    })
+}
+
 pub(super) fn of_grants(expansion: &Expansion<'_>, request: &SetupRequest, record: &SetupRecord) -> Vec<String> {
     let mut lines = Vec::new();
     let branches: BTreeSet<_> =

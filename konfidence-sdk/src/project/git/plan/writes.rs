@@ -48,6 +48,9 @@ impl Entry<'_> {
         self.wait_for_policies(host).await?;
 
         let mut lines = Vec::new();
+        if plan.may_close {
+            lines.extend(plan.predecessor.close_pull_requests(&*plan.git).await);
+        }
         for stage in &plan.removed {
             lines.extend(self.remove_with_pull_request(stage, &*plan.git, Some(&plan.secret)).await?);
         }

@@ -148,7 +148,10 @@ fn names_branch(source: &Value, target: &GitTarget) -> Option<bool> {
 fn read_by_application(application: &Body, target: &GitTarget, folders: &Folders) -> Vec<(String, bool)> {
     let sources = argocd::sources(&application.spec);
     // Argo CD calls an Application outside of its own namespace by both.
-    let names = [application.name().to_owned(), format!("{}_{}", application.namespace(), application.name())];
+    let mut names = vec![application.name().to_owned(), format!("{}_{}", application.namespace(), application.name())];
+    if let Some(home) = application.status["controllerNamespace"].as_str() {
+        names.remove(usize::from(home == application.namespace()));
+    }
     let mut files = Vec::new();
     for source in sources {
         let folder = source["path"].as_str().and_then(|path| resolve("", path));
