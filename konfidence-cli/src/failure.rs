@@ -69,6 +69,16 @@ impl Failure {
         self
     }
 
+    /// Does the same for a failure of any sort.
+    #[cfg(feature = "full")]
+    pub(crate) fn with_message(self, message: String) -> Self {
+        match self {
+            Self::TimedOut(_) => Self::TimedOut(message),
+            Self::Unsuccessful(_) => Self::Unsuccessful(message),
+            other => other.within(|_| message),
+        }
+    }
+
     /// Returns the exit code that `konfidence --help` lists.
     pub(crate) fn code(&self) -> u8 {
         match self {

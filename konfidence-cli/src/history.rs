@@ -36,6 +36,15 @@ enum When {
     Ago(SignedDuration),
 }
 
+impl When {
+    fn instant(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::At(time) => time,
+            Self::Ago(age) => now.saturating_sub(age).unwrap_or(Timestamp::MIN),
+        }
+    }
+}
+
 fn when(text: &str) -> Result<When, &'static str> {
     let in_utc = || text.parse::<civil::DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|it| it.timestamp());
     let ago = || {
@@ -54,9 +63,9 @@ fn when(text: &str) -> Result<When, &'static str> {
 pub(crate) struct History {
     /// Whose releases to show: an app, together with --to, as in `cart --to prod`; a Stage, as stage/NAME or
     /// stage/LANDSCAPE/NAME; or, if you use `konfidence pipeline`, an Order (the custom resource for one stage of a
-    /// pipeline), as order/NAME
-    #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]))]
-    stage: Subject,
+    /// pipeline), as order/NAME. With --to alone, the releases of all apps in that stage are shown
+    #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]), required_unless_present = "to")]
+    stage: Option<Subject>,
 
     #[command(flatten)]
     app: AppArgs,
@@ -80,6 +89,9 @@ pub(crate) struct History {
 
 #[derive(Serialize)]
 struct Row<'a> {
+    /// It is given only in a list of several apps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    app: Option<&'a str>,
     outcome: &'static str,
     #[serde(flatten)]
     release: &'a Release,
@@ -92,11 +104,12 @@ struct Row<'a> {
 
 impl History {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
-        self.app.locate(&mut self.stage)?;
+        let Some(mut subject) = self.stage.take() else { return self.run_for_all_apps().await };
+        self.app.locate(&mut subject)?;
         let cluster = self.cluster.connect().await?;
-        let unit = match self.stage.kind {
-            Kind::Orders => Unit::order(&cluster.namespace, &self.stage.name),
-            _ => match self.stage.stage(&cluster).await {
+        let unit = match subject.kind {
+            Kind::Orders => Unit::order(&cluster.namespace, &subject.name),
+            _ => match subject.stage(&cluster).await {
                 Err(Failure::NotFound(why)) => {
                     return Err(Failure::NotFound(format!("{why}; for a deleted Stage, write stage/LANDSCAPE/NAME")));
                 }
@@ -110,10 +123,7 @@ impl History {
         let history = history.ok_or_else(|| {
             Failure::NotFound(format!("{unit} has no history in {}: check its name, that it has had a release, and that the controllers run the domain history", cluster.namespace))
         })?;
-        let instant = |when| match when {
-            When::At(time) => time,
-            When::Ago(age) => cluster.clock.now().saturating_sub(age).unwrap_or(Timestamp::MIN),
-        };
+        let instant = |when: When| when.instant(cluster.clock.now());
         let releases = &history.spec.releases;
         let origins = crate::application::origins::read(&cluster).await;
         let origin = |release: &Release| origins.provenance(&release.vector, &release.previous);
@@ -129,6 +139,7 @@ impl History {
             .iter()
             .enumerate()
             .map(|(index, release)| Row {
+                app: None,
                 outcome: outcome(releases, index),
                 release,
                 origin: origin(release),
@@ -138,36 +149,80 @@ impl History {
         rows.retain(|row| row.release.promoted_at >= self.since.map(instant).map(Time));
         if let Some(time) = self.at.map(instant) {
             let serving = serving_at(releases, time).ok_or_else(|| Failure::NotFound(format!("the history of {unit} knows nothing that served at {time:.0}: leave out --at to see where it begins, and its gaps")))?;
-            // A release that the history has missed may have served instead.
-            let later: Vec<_> = releases.iter().take_while(|it| !std::ptr::eq(*it, serving)).collect();
-            let doubtful = later.iter().rev().take_while(|it| it.promoted_at <= Some(Time(time))).count() + 1;
-            for release in later.iter().rev().take(doubtful).filter(|it| !it.gap.is_empty()) {
-                complain(format!(
-                    "warning: the history has a gap at the later release {}: {}",
-                    release.vector, release.gap
-                ));
-            }
+            warn_of_gaps(releases, serving, time);
             rows.retain(|row| std::ptr::eq(row.release, serving));
         }
+        let lifts = history.spec.lifts.iter().map(|lift| (lift.time.clone(), lift.to_string()));
+        let events = lifts.chain(changes.iter().map(|it| (Some(Time(it.time)), it.to_string())));
+        self.print(&rows, events.collect(), cluster.clock.now())
+    }
+
+    async fn run_for_all_apps(self) -> Result<(), Failure> {
+        let cluster = self.cluster.connect().await?;
+        let (stage, now) = (self.app.to.as_deref().unwrap_or_default(), cluster.clock.now());
+        let histories = cluster.in_project(async |project| project.histories(stage).await).await?;
+        if histories.is_empty() {
+            return Err(Failure::NotFound(format!(
+                "no app has a history in the stage {stage} of {}: check its name, and that the controllers run the domain history",
+                cluster.namespace
+            )));
+        }
+        let (mut rows, mut events) = (Vec::new(), Vec::new());
+        for (app, history) in &histories {
+            let releases = &history.spec.releases;
+            let serving = self.at.map(|when| {
+                let time = when.instant(now);
+                serving_at(releases, time).inspect(|serving| warn_of_gaps(releases, serving, time))
+            });
+            let is_shown = |release: &Release| {
+                release.promoted_at >= self.since.map(|when| Time(when.instant(now)))
+                    && serving.is_none_or(|serving| serving.is_some_and(|serving| std::ptr::eq(release, serving)))
+            };
+            rows.extend(releases.iter().enumerate().filter(|(_, release)| is_shown(release)).map(
+                |(index, release)| Row {
+                    app: Some(app),
+                    outcome: outcome(releases, index),
+                    release,
+                    origin: None,
+                    secrets: Vec::new(),
+                },
+            ));
+            events.extend(history.spec.lifts.iter().map(|lift| (lift.time.clone(), format!("{app}: {lift}"))));
+        }
+        rows.sort_by(|one, other| other.release.promoted_at.cmp(&one.release.promoted_at));
+        self.print(&rows, events, now)
+    }
+
+    fn print(&self, rows: &[Row<'_>], mut events: Vec<(Option<Time>, String)>, now: Timestamp) -> Result<(), Failure> {
         match self.output {
             Some(Format::Json) => ObjectFormat::Json.print(&rows),
             Some(Format::Yaml) => ObjectFormat::Yaml.print(&rows),
-            Some(Format::Csv) => data(spreadsheet(&rows).map_err(Failure::other)?.trim_end()),
+            Some(Format::Csv) => data(spreadsheet(rows).map_err(Failure::other)?.trim_end()),
             None => {
-                let since = self.since.map(instant).map(Time);
-                let lifts = history.spec.lifts.iter().map(|lift| (lift.time.clone(), lift.to_string()));
-                let mut notes: Vec<_> =
-                    lifts.chain(changes.iter().map(|it| (Some(Time(it.time)), it.to_string()))).collect();
-                notes.retain(|(time, _)| self.at.is_none() && *time >= since);
-                notes.sort_by(|(one, _), (other, _)| other.cmp(one));
-                say_lines(&table(&rows, &notes))
+                let since = self.since.map(|when| Time(when.instant(now)));
+                events.retain(|(time, _)| self.at.is_none() && *time >= since);
+                events.sort_by(|(one, _), (other, _)| other.cmp(one));
+                say_lines(&table(rows, &events))
             }
         }
     }
 }
 
+/// Warns if a release that the history has missed may have served at `time`, in place of `serving`.
+fn warn_of_gaps(releases: &[Release], serving: &Release, time: Timestamp) {
+    let later: Vec<_> = releases.iter().take_while(|it| !std::ptr::eq(*it, serving)).collect();
+    let doubtful = later.iter().rev().take_while(|it| it.promoted_at <= Some(Time(time))).count() + 1;
+    for release in later.iter().rev().take(doubtful).filter(|it| !it.gap.is_empty()) {
+        complain(format!("warning: the history has a gap at the later release {}: {}", release.vector, release.gap));
+    }
+}
+
 fn time(time: Option<&Time>) -> String {
     time.map(|time| time.0.to_string()).unwrap_or_default()
+}
+
+fn app_column(rows: &[Row<'_>]) -> &'static [&'static str] {
+    if rows.iter().any(|row| row.app.is_some()) { &["app"] } else { &[] }
 }
 
 /// Returns a row for each release, and below it a line for each thing that people have written. The `events`, such as the lift of a
@@ -179,7 +234,7 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
     // A release through git is named by its changes.
     let is_through_git =
         rows.iter().any(|row| !row.release.changes.is_empty() || Versions::in_name(&row.release.vector).is_some());
-    let cells = |Row { outcome, release: it, .. }: &Row<'_>| {
+    let cells = |Row { app, outcome, release: it, .. }: &Row<'_>| {
         let own = version(&it.vector, usual).to_owned();
         let names = match Versions::in_name(&it.vector) {
             _ if !is_through_git => vec![own, version(&it.previous, usual).into()],
@@ -188,10 +243,10 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
         };
         let rest =
             vec![(*outcome).into(), time(it.served_at.as_ref()), it.requested_by.clone(), it.approved_by.join(", ")];
-        [vec![time(it.promoted_at.as_ref())], names, rest].concat()
+        [vec![time(it.promoted_at.as_ref())], Vec::from_iter(app.map(str::to_owned)), names, rest].concat()
     };
     let names: &[_] = if is_through_git { &["release"] } else { &["version", "before"] };
-    let headers = [&["promoted"], names, &["outcome", "served", "asked by", "approved by"]].concat();
+    let headers = [&["promoted"], app_column(rows), names, &["outcome", "served", "asked by", "approved by"]].concat();
     let headers: Vec<_> = headers.into_iter().map(str::to_owned).collect();
     let table = columns(&headers, &rows.iter().map(cells).collect::<Vec<_>>());
     let mut lines: Vec<_> = table.lines().take(1).map(str::to_owned).collect();
@@ -231,8 +286,9 @@ fn inert(text: &str) -> String {
 
 fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record("promotedAt servedAt failedAt outcome vector previous promotion requestedBy reason approvedBy overrides rollback failure gap".split(' '))?;
-    for Row { outcome, release: it, .. } in rows {
+    let headers = "promotedAt servedAt failedAt outcome vector previous promotion requestedBy reason approvedBy overrides rollback failure gap";
+    writer.write_record(headers.split(' ').chain(app_column(rows).iter().copied()))?;
+    for Row { app, outcome, release: it, .. } in rows {
         let times = [&it.promoted_at, &it.served_at, &it.failed_at].map(|it| time(it.as_ref()));
         let overrides = it.overrides.iter().map(ToString::to_string).collect::<Vec<_>>().join(" | ");
         let texts = [
@@ -248,7 +304,7 @@ fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
             &it.failure,
             &it.gap,
         ];
-        writer.write_record(times.into_iter().chain(texts.map(inert)))?;
+        writer.write_record(times.into_iter().chain(texts.map(inert)).chain(app.map(inert)))?;
     }
     writer.flush()?;
     Ok(String::from_utf8_lossy(writer.get_ref()).into_owned())
@@ -262,8 +318,9 @@ mod tests {
     fn h8_a_text_is_no_formula_and_stays_in_its_cell() {
         let mut release = Release::default();
         (release.requested_by, release.reason) = ("@anna".into(), " =SUM(A1),\"x\";+1\nnext".into());
-        let sheet = spreadsheet(&[Row { outcome: "Served", release: &release, origin: None, secrets: Vec::new() }])
-            .expect("a sheet");
+        let sheet =
+            spreadsheet(&[Row { app: None, outcome: "Served", release: &release, origin: None, secrets: Vec::new() }])
+                .expect("a sheet");
         assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,"#));
     }
 }

@@ -1,12 +1,16 @@
 //! Results of the commands that change or create an object: reported at once, or after the end of the promotion.
 
+use std::sync::Arc;
+
 use clap::{Args, ValueEnum};
+use futures::future::join_all;
 use konfidence_sdk::policy::{StageName, has_rollout};
 use konfidence_sdk::project::versions::internal::is_through_git;
 use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
+use serde_json::json;
 
 use crate::application::has_application;
 use crate::cluster::{Cluster, ClusterArgs};
@@ -75,7 +79,68 @@ pub(crate) struct OutcomeArgs {
     pub(crate) result: ResultArgs,
 }
 
+/// What a command has done for one of several apps.
+pub(crate) struct Reported {
+    pub(crate) promotion: Arc<VectorPromotion>,
+    pub(crate) message: String,
+    pub(crate) remarks: Vec<String>,
+}
+
 impl OutcomeArgs {
+    /// Reports the result of each app, and then waits until all of them run if that was requested.
+    /// The command fails if one app has, with the exit code of the first.
+    pub(crate) async fn report_all(
+        &self,
+        cluster: &Cluster,
+        results: Vec<(String, Result<Reported, Failure>)>,
+    ) -> Result<(), Failure> {
+        wording::adopt(cluster).await;
+        let (total, mut done, mut failures) = (results.len(), Vec::new(), Vec::new());
+        for (app, result) in results {
+            match result {
+                Ok(Reported { promotion, message, remarks }) => {
+                    if self.result.prints_object() {
+                        for remark in &remarks {
+                            complain(format!("{app}: {}", remark.trim_start()));
+                        }
+                    } else {
+                        [message].iter().chain(&remarks).try_for_each(say)?;
+                    }
+                    done.push((app, VectorPromotion::clone(&promotion)));
+                }
+                Err(failure) => {
+                    complain(format!("error: {app}: {failure}"));
+                    failures.push((app, failure));
+                }
+            }
+        }
+        let waiting = done.iter_mut().map(async |(app, promotion)| {
+            let failure = self.wait_for_one(cluster, promotion).await.err()?;
+            complain(format!("error: {app}: {failure}"));
+            Some((app.clone(), failure))
+        });
+        failures.extend(join_all(waiting).await.into_iter().flatten());
+        let items: Vec<_> = done.into_iter().map(|(_, promotion)| promotion).collect();
+        let list = || json!({"apiVersion": "v1", "kind": "List", "items": items});
+        match self.result.output {
+            Some(ResultFormat::Json) => ObjectFormat::Json.print(&list())?,
+            Some(ResultFormat::Yaml) => ObjectFormat::Yaml.print(&list())?,
+            Some(ResultFormat::Name) => items.iter().try_for_each(|promotion| say(full_name_of(promotion)))?,
+            None => {}
+        }
+        let apps: Vec<_> = failures.iter().map(|(app, _)| &**app).collect();
+        let summary = format!("the command has failed for {} of {total} apps: {}", apps.len(), apps.join(", "));
+        failures.into_iter().next().map_or(Ok(()), |(_, first)| Err(first.with_message(summary)))
+    }
+
+    /// Waits as for a single app, and leaves the last state in `promotion`.
+    async fn wait_for_one(&self, cluster: &Cluster, promotion: &mut VectorPromotion) -> Result<(), Failure> {
+        let Some(waited) = self.wait.run(cluster, &promotion.name_any()).await else { return Ok(()) };
+        waited.promotion.inspect(|last| promotion.clone_from(last));
+        waited.end?;
+        self.follow(cluster, &StageName::target_of(promotion), &promotion.spec.vector).await
+    }
+
     /// Reports the promotion like [`ResultArgs::report`], after the wait for its end if that was requested. The message
     /// is printed before the wait.
     pub(crate) async fn report(

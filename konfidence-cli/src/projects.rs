@@ -47,5 +47,5 @@ async fn candidates(cluster: &Cluster) -> BTreeSet<String> {
     let named = rules.filter(|rule| rule.resources.iter().flatten().any(|resource| resource == "namespaces"));
     let listed = cluster.store.list(&Query::<Namespace>::all()).await.map(|listed| listed.items).unwrap_or_default();
     let parents = listed.iter().filter_map(|namespace| namespace.labels().get(label::PARENT).cloned());
-    named.flat_map(|rule| rule.resource_names).flatten().chain(parents).chain([cluster.namespace.clone()]).collect()
+    named.filter_map(|rule| rule.resource_names).flatten().chain(parents).chain([cluster.namespace.clone()]).collect()
 }

@@ -19,6 +19,7 @@ use crate::failure::Failure;
 use crate::format::complain;
 use crate::git::candidate::CandidateArgs;
 use crate::git::naming::{AppArgs, vector_of};
+use crate::git::whole_stage::Selection;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 use crate::policy::{self, Subject};
@@ -29,17 +30,29 @@ use crate::{application, hints, name};
 /// The approval is recorded under your Kubernetes user name. If the stage requires approvals from several people, the
 /// command adds yours and prints how many are still missing.
 ///
+/// To approve several apps at once, run `konfidence diff --to STAGE`, and then the command that it prints. If one of the
+/// reviews has changed since, nothing is approved. After an interruption, the same command approves the rest.
+///
 /// Two other features share this command. With run/NAME, it approves a group of resources in a Kratix fleet upgrade, as
 /// `konfidence upgrade approve` does. With preparation/NAME, it approves a Preparation (the manifests rendered for one
 /// stage of a promotion pipeline), as `konfidence pipeline approve` does.
 #[derive(Args)]
 pub(crate) struct Approve {
-    /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion
-    #[arg(value_parser = name::promotion)]
-    name: String,
+    /// The name of an app or of several, together with --to, as in `cart --to prod`; or the name of a promotion
+    #[arg(id = "name", value_name = "NAME", value_parser = name::promotion, required_unless_present = "all")]
+    names: Vec<String>,
 
     #[command(flatten)]
     candidate: CandidateArgs,
+
+    /// With --to: approve all apps that wait for an approval in that stage
+    #[arg(long, requires = "to", conflicts_with = "name")]
+    all: bool,
+
+    /// With --all or several apps: the code that covers their reviews, as `konfidence diff --to STAGE` prints it. Without
+    /// this option, the command only shows the reviews
+    #[arg(long, requires = "to", value_parser = name::text)]
+    code: Option<String>,
 
     /// When NAME is a promotion: approve it only if it promotes this vector, which you can give as a full reference or
     /// as its version alone
@@ -57,9 +70,16 @@ pub(crate) struct Approve {
 impl Approve {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        let ([name], None) = (&*self.names, &self.code) else {
+            let stage = self.candidate.stage_of_several()?;
+            let selection =
+                Selection { cluster: &self.outcome.result.cluster.connect().await?, stage, apps: &self.names };
+            let comment = self.comment.as_deref().unwrap_or_default();
+            return Box::pin(selection.approve(self.code.as_deref(), comment, &self.outcome)).await;
+        };
         let cluster = self.outcome.result.cluster.connect().await?;
-        let review = self.candidate.exactly(&cluster, &self.name).await?;
-        let name = review.as_ref().map_or(&self.name, |review| &review.promotion);
+        let review = self.candidate.exactly(&cluster, name).await?;
+        let name = review.as_ref().map_or(name, |review| &review.promotion);
         let vector = review.as_ref().map(|review| &*review.vector).or(self.vector.as_deref());
         let (approved, caller) = approve(&cluster, name, vector, self.comment.as_deref().unwrap_or_default()).await?;
         let again = if approved.changed { "" } else { " already, and a vote counts once" };

@@ -167,7 +167,7 @@ impl Printed {
             complain(format!(
                 "warning: you have no role in the namespaces {}, so their versions are not shown; have an admin add them \
                  to the chart's value projects.{}.namespaces",
-                Vec::from_iter(hidden.values().cloned()).join(", "),
+                hidden.values().cloned().collect::<Vec<_>>().join(", "),
                 overview.project
             ));
         }

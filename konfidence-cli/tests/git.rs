@@ -121,6 +121,39 @@ fn a_trial_spares_the_remote_and_only_prune_removes_an_app() {
     assert!(printed.ends_with("left: cart-to-dev cart-to-prod new-to-dev web-to-dev web-to-prod 1\n"), "{printed}");
 }
 
+const WHOLE_STAGE: &str = r#"
+git config --global user.name shop; git config --global user.email shop@example.com
+git init -q -b main team; cd team; git remote add origin "$HOME/remote"; mkdir dev prod
+echo 'tag: v1' | tee {dev,prod}/{cart,search,web}.yaml; git add .; git commit -qm begin
+konfidence try '{stage}/{app}.yaml' --stages dev,prod --console off &>~/log & trap 'kill %1; cat ~/log' EXIT
+until grep -q ^ready ~/log; do kill -0 %1; sleep 0.1; done
+eval "$(grep -E '^  (cd|export) ' ~/log)"
+refuses() { local code=0; "${@:3}" &>~/refusal || code=$?; grep -e "$2" ~/refusal; ((code == $1)); }
+sed -i s/v1/v2/ dev/{cart,web}.yaml; git commit -qam release; git push -q
+until konfidence diff --to prod | grep 'changes of 2 apps'; do ((SECONDS < 600)); sleep 1; done
+refuses 3 'code is missing' konfidence approve --all --to prod
+refuses 3 'code does not fit' konfidence approve cart web --to prod --code 00000000
+refuses 2 'need a single app' konfidence rollback cart web --to prod --version v1 -m slow
+of_cart=$(konfidence diff cart search --to prod | tail -n 1)
+refuses 3 'not approved: web' konfidence approve cart web --to prod --code "${of_cart##* }"
+$(konfidence diff --to prod | tail -n 1) --wait | grep 'serves web v2'
+git pull -q; [ "$(cat prod/* | xargs)" = 'tag: v2 tag: v1 tag: v2' ]
+refuses 3 'failed for 1 of 3 apps: search' konfidence rollback cart search web --to prod -m slow --wait
+git pull -q; [ "$(sort -u prod/*)" = 'tag: v1' ]
+konfidence history --to prod"#;
+
+/// V90, V91
+#[test]
+fn a_whole_stage_is_approved_and_rolled_back() {
+    if !tools::has(&["git"], "a trial of apps") {
+        return;
+    }
+    let printed = run_script(WHOLE_STAGE);
+    for app in ["cart", "web"] {
+        assert!(printed.lines().any(|line| line.contains(app) && line.contains("v2 → v1")), "{printed}");
+    }
+}
+
 const FIRST_STEPS: &str = r#"
 git config --global user.name shop; git config --global user.email shop@example.com
 git init -q -b main team; cd team; git remote add origin "$HOME/remote"; mkdir dev qa prod
@@ -160,6 +193,7 @@ fn init_lists_a_pattern_whose_trial_honours_the_gates() {
 }
 
 /// Runs a script of `tests/hosts`.
+#[allow(clippy::expect_used, reason = "clippy knows tests by their attribute only")]
 fn run_with_gitea(name: &str, kubeconfig: Option<&Path>) {
     let home = tempfile::tempdir().expect("a folder");
     let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");

@@ -17,7 +17,7 @@ step() { echo "after $SECONDS s: $1"; }
 as() { (cd ~; konfidence "${@:3}" --as "$1" --as-group "shop-$2" 2>&1 | sed -z 's/\n    / /g'); }
 anna() { as anna approvers "$@"; }
 gina() { as gina on-call "$@"; }
-refused() { ! "${@:2}" >~/refusal && grep -E -- "$1" ~/refusal || { cat ~/refusal; false; }; }
+refused() { if "${@:2}" >~/refusal || ! grep -E -- "$1" ~/refusal; then cat ~/refusal; false; fi; }
 setup() { konfidence setup --yes --ca-file ~/ca.crt "$@" 2>&1 | sed -z 's/\n    \([a-z`(]\)/ \1/g'; }
 release() { git pull -q --rebase; sed -i "s/tag: .*}/tag: $1}/" "${@:2}"; publish; }
 runs() { await "^$1 +$2 +$3 +$4( |\$)" anna status -n shop --all; }
@@ -131,6 +131,7 @@ cp ~/printed.yaml ~/roles.yaml
 install
 anna reject rates --to prod -m "not this one" -n shop
 start_controllers
+setup >/dev/null
 proposed 'search: roll back to search 1.0.0'
 [ "$number" = "$rollback" ] && [ "$(gates "$first")" = pending ]
 await "pulls/$rollback takes a version back" anna status -n shop

@@ -59,6 +59,7 @@ mod program;
 mod publish;
 mod rbac;
 mod release;
+mod released;
 mod statements;
 mod test;
 mod version;
@@ -270,6 +271,9 @@ fn main() -> ExitCode {
     }
 }
 
+/// The commit of 0.1.9, with which `cargo xtask bench apps` compares.
+const COMPARED_RELEASE: &str = "72d64d9a";
+
 /// Builds the benchmarks and the programs that they measure as those are published, and runs them.
 fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
     test::fetch_with_pinned_server()?;
@@ -289,10 +293,10 @@ fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
         program::succeed(program::cargo(root, &build).args(["--bin=konfidence", "--bin=konfidence-controllers"]))?;
         let failed = |error: real_apiserver::Error| TaskError::new(error.to_string());
         let server = real_apiserver::build_pinned().map_err(failed)?;
-        let release = program::target_directory()?.join("release");
         let mut script = program::command(root.join("tests/bench/apps.sh"), root);
-        script.args(["konfidence", "konfidence-controllers"].map(|name| release.join(name)));
         return program::succeed(script.args([
+            program::target_directory()?.join("release"),
+            released::optimized(root, COMPARED_RELEASE)?,
             real_apiserver::tools::gitea().map_err(failed)?,
             server.etcd(),
             server.kube_apiserver(),

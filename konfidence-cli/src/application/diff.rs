@@ -18,6 +18,7 @@ use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
 use crate::git::candidate::{self, CandidateArgs};
+use crate::git::whole_stage::Selection;
 use crate::vector::RegistryArgs;
 use crate::{hints, name};
 
@@ -27,7 +28,8 @@ const ROLLBACK_PATIENCE: Duration = Duration::from_secs(5);
 /// Show what a promotion would change: the versions in git, or a pushed application's manifests
 ///
 /// For promotion through git, the command shows the versions that would change, the stages in which the new versions
-/// have run, and any warnings about them.
+/// have run, and any warnings about them. With --to and no name, it shows all apps that wait for an approval in that stage,
+/// and ends with the command that approves exactly those changes.
 ///
 /// For a pushed application, it shows what the promotion could break or delete, and how the new manifests differ from
 /// those that the stage runs now. The values of Secrets are never shown.
@@ -35,9 +37,9 @@ const ROLLBACK_PATIENCE: Duration = Duration::from_secs(5);
 /// To compare the components of any two vectors, use `konfidence vector diff`.
 #[derive(Args)]
 pub(crate) struct Diff {
-    /// The name of an app, together with --to, as in `cart --to prod`; or the name of a promotion
-    #[arg(value_parser = name::promotion)]
-    name: String,
+    /// The name of an app or of several, together with --to, as in `cart --to prod`; or the name of a promotion
+    #[arg(id = "name", value_name = "NAME", value_parser = name::promotion, required_unless_present = "to")]
+    names: Vec<String>,
 
     #[command(flatten)]
     candidate: CandidateArgs,
@@ -56,16 +58,21 @@ pub(crate) struct Diff {
 impl Diff {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        let [given] = &*self.names else {
+            let stage = self.candidate.stage_of_several()?;
+            return Selection { cluster: &self.cluster.connect().await?, stage, apps: &self.names }
+                .diff(self.output)
+                .await;
+        };
         let cluster = self.cluster.connect().await?;
         let reader = self.registry.reader()?;
-        let named = self.candidate.find_any(&cluster, &self.name).await?;
-        let key =
-            Key::<VectorPromotion>::new(&cluster.namespace, named.as_ref().map_or(&self.name, |it| &it.promotion));
+        let named = self.candidate.find_any(&cluster, given).await?;
+        let key = Key::<VectorPromotion>::new(&cluster.namespace, named.as_ref().map_or(given, |it| &it.promotion));
         let Some(promotion) = cluster.store.get(&key).await.map_err(|error| cluster.read_failure(error))? else {
             let missing = Failure::NotFound(format!(
                 "promotion {key} does not exist: check its name, and name the project with -n"
             ));
-            return Err(hints::config_for_promotion(&cluster, &self.name, missing).await);
+            return Err(hints::config_for_promotion(&cluster, given, missing).await);
         };
         let name = StageName::target_of(&promotion);
         let stage = cluster.policies().stage(&name).await?;

@@ -30,6 +30,15 @@ pub(crate) struct CandidateArgs {
 }
 
 impl CandidateArgs {
+    /// Returns the stage of a command about several apps.
+    pub(crate) fn stage_of_several(&self) -> Result<&str, Failure> {
+        let usage = |text: &str| Failure::Usage(text.into());
+        if self.version.is_some() {
+            return Err(usage("--version needs a single app, as in `cart --to prod --version 1.2.0`"));
+        }
+        self.to.as_deref().ok_or_else(|| usage("name the stage of the apps with --to, as in `cart web --to prod`"))
+    }
+
     /// Returns the candidate that the user may mean, which is the newest by default. `None`: `app` is the name of a promotion.
     pub(crate) async fn find(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
         Ok(self.fitting(cluster, app, false).await?.into_iter().next())

@@ -83,7 +83,7 @@ impl Answer {
             RollbackState::Committed => return vec!["  the rollback is committed to git".into()],
             RollbackState::Ended(why) => return vec![format!("  the rollback has ended without effect: {why}")],
             RollbackState::Proposed(link) => vec![not_yet, format!("the rollback waits for the merge of {link}")],
-            RollbackState::Waiting => [not_yet].into_iter().chain(self.delay.clone()).collect(),
+            _ => [not_yet].into_iter().chain(self.delay.clone()).collect(),
         };
         lines.extend(way_on(&endorsed.promotion, &endorsed.closed));
         lines.into_iter().map(|line| format!("  {line}")).collect()

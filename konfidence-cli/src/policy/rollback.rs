@@ -1,6 +1,9 @@
 //! `konfidence rollback`.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
+use futures::future::join_all;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
 use konfidence_sdk::project::versions::internal::{LandscapeStage, is_on_its_way, is_read_only};
@@ -19,7 +22,7 @@ use crate::failure::Failure;
 use crate::format::complain;
 use crate::git::naming::vector_of;
 use crate::kind::Kind;
-use crate::outcome::OutcomeArgs;
+use crate::outcome::{OutcomeArgs, Reported};
 use crate::{git, name};
 
 /// Roll a stage back to its last good version
@@ -31,13 +34,16 @@ use crate::{git, name};
 /// A rollback is a promotion, so gates can delay it. The command adds your approval, overrides the gates that you have
 /// permission to override, and prints what the rollback is still waiting for.
 ///
+/// With several apps, each one goes back to its own last good version. If one is refused, the others are still rolled back,
+/// and the command exits with the code of that refusal.
+///
 /// For a pushed application, you can also run the command in an agent's cluster, where it works without the hub.
 #[derive(Args)]
 pub(crate) struct Rollback {
-    /// What to roll back: an app, together with --to, as in `cart --to prod`; or a Stage, as stage/NAME or
+    /// What to roll back: an app or several, together with --to, as in `cart --to prod`; or a Stage, as stage/NAME or
     /// stage/LANDSCAPE/NAME
-    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
-    stage: Subject,
+    #[arg(id = "stage", value_name = "STAGE", required = true, value_parser = Subject::of(&[Kind::Stages]))]
+    stages: Vec<Subject>,
 
     /// The reason for the rollback. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
@@ -64,35 +70,18 @@ pub(crate) struct Rollback {
 
 impl Rollback {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
-        let cluster = self.outcome.result.cluster.connect().await?;
-        Box::pin(self.resolve_app(&cluster)).await?;
-        let mut request = RollbackRequest::default();
-        request.from.clone_from(&self.from);
-        request.to.clone_from(&self.to);
-        let (stage, to) = match self.target(&cluster, &request).await {
-            Ok(found) => found,
-            Err(failure) => return Box::pin(self.run_without_hub(&cluster, failure)).await,
-        };
-        let before = cluster.policies().stage(&stage).await?;
-        warn_of_failed_return(&before, &to);
-        Box::pin(crate::application::warn_of_stores(&cluster, &stage, &to)).await;
-
-        let mut endorsed = self.request(&cluster, &stage, self.from.as_deref()).await?;
-        let mut answer = git::rollback::await_answer(&cluster, &stage, &endorsed).await;
-        // The pull request of the Stage's vector was merged just before, so that is the vector which has to go (V75).
-        let was_on_its_way = is_on_its_way(&before);
-        if self.to.is_none() && was_on_its_way && answer.as_ref().is_some_and(|it| it.has_missed(&before.spec.vector)) {
-            complain(format!("git has just got {}, so that is the version which is rolled back", before.spec.vector));
-            endorsed = self.request(&cluster, &stage, None).await?;
-            answer = git::rollback::await_answer(&cluster, &stage, &endorsed).await;
+        if self.stages.len() > 1 {
+            return Box::pin(self.run_for_several()).await;
         }
-        endorsed.warnings.iter().map(|warning| format!("warning: {warning}")).for_each(complain);
-        let promotion = &*endorsed.promotion;
-        let message =
-            format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
-        let mut remarks = remarks(&endorsed);
-        remarks.extend(answer.iter().flat_map(|answer| answer.remarks(&endorsed)));
-        self.outcome.report_with(&cluster, promotion, message, &remarks).await?;
+        let cluster = self.outcome.result.cluster.connect().await?;
+        let mut subject = self.stages.remove(0);
+        Box::pin(self.resolve_app(&cluster, &mut subject)).await?;
+        let (stage, to) = match self.target(&cluster, &subject).await {
+            Ok(found) => found,
+            Err(failure) => return Box::pin(self.run_without_hub(&cluster, &subject, failure)).await,
+        };
+        let Reported { promotion, message, remarks } = Box::pin(self.roll_back(&cluster, &stage, &to)).await?;
+        self.outcome.report_with(&cluster, &promotion, message, &remarks).await?;
         // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
         let written = cluster.policies().stage(&stage).await?;
         if !has_rollout(&written)
@@ -104,6 +93,53 @@ impl Rollback {
         Ok(())
     }
 
+    /// All apps are asked for at once, because each one waits for the controllers' answer (V91).
+    async fn run_for_several(mut self) -> Result<(), Failure> {
+        let usage = |text: &str| Failure::Usage(text.into());
+        if self.from.is_some() || self.version.is_some() {
+            return Err(usage("--from and --version need a single app, because each app has its own versions"));
+        }
+        let to = self.to.take().filter(|to| name::object(to).is_ok());
+        let to = to.filter(|_| self.stages.iter().all(|subject| subject.landscape.is_none()));
+        let to = to.ok_or_else(|| usage("name several apps with their stage, as in `cart web --to prod`"))?;
+        let cluster = self.outcome.result.cluster.connect().await?;
+        let mut named = BTreeSet::new();
+        let apps = self.stages.iter().map(|subject| &subject.name).filter(|app| named.insert(*app));
+        let rollbacks = apps.map(async |app| {
+            let subject = Subject { kind: Kind::Stages, name: app.clone(), landscape: Some(to.clone()) };
+            let rolling = async {
+                let (stage, to) = self.target(&cluster, &subject).await?;
+                self.roll_back(&cluster, &stage, &to).await
+            };
+            (app.clone(), Box::pin(rolling).await)
+        });
+        let results = join_all(rollbacks).await;
+        self.outcome.report_all(&cluster, results).await
+    }
+
+    async fn roll_back(&self, cluster: &Cluster, stage: &StageName, to: &str) -> Result<Reported, Failure> {
+        let before = cluster.policies().stage(stage).await?;
+        warn_of_failed_return(&before, to);
+        Box::pin(crate::application::warn_of_stores(cluster, stage, to)).await;
+
+        let mut endorsed = self.request(cluster, stage, self.from.as_deref()).await?;
+        let mut answer = git::rollback::await_answer(cluster, stage, &endorsed).await;
+        // The pull request of the Stage's vector was merged just before, so that is the vector which has to go (V75).
+        let was_on_its_way = is_on_its_way(&before);
+        if self.to.is_none() && was_on_its_way && answer.as_ref().is_some_and(|it| it.has_missed(&before.spec.vector)) {
+            complain(format!("git has just got {}, so that is the version which is rolled back", before.spec.vector));
+            endorsed = self.request(cluster, stage, None).await?;
+            answer = git::rollback::await_answer(cluster, stage, &endorsed).await;
+        }
+        endorsed.warnings.iter().map(|warning| format!("warning: {warning}")).for_each(complain);
+        let promotion = endorsed.promotion.clone();
+        let message =
+            format!("promotion {} takes {stage} back to vector {}", Key::of(&*promotion), promotion.spec.vector);
+        let mut remarks = remarks(&endorsed);
+        remarks.extend(answer.iter().flat_map(|answer| answer.remarks(&endorsed)));
+        Ok(Reported { promotion, message, remarks })
+    }
+
     async fn request(&self, cluster: &Cluster, stage: &StageName, from: Option<&str>) -> Result<Endorsed, Failure> {
         let rolling = cluster.decide(&self.reason, async |project, request| {
             let request = from.into_iter().fold(request, Request::reviewed);
@@ -113,20 +149,19 @@ impl Rollback {
     }
 
     /// Takes `--to` for the stage if the app has one of that name. Afterwards, `to` is the version in either spelling.
-    async fn resolve_app(&mut self, cluster: &Cluster) -> Result<(), Failure> {
-        if let (None, Some(to)) = (&self.stage.landscape, self.to.clone())
+    async fn resolve_app(&mut self, cluster: &Cluster, subject: &mut Subject) -> Result<(), Failure> {
+        if let (None, Some(to)) = (&subject.landscape, self.to.clone())
             && name::object(&to).is_ok()
-            && let Ok(stage) =
-                cluster.policies().stage(&StageName::new(&cluster.namespace, &to, &self.stage.name)).await
+            && let Ok(stage) = cluster.policies().stage(&StageName::new(&cluster.namespace, &to, &subject.name)).await
             && LandscapeStage::new(&to, stage).app().is_some()
         {
-            self.stage.landscape = self.to.take();
+            subject.landscape = self.to.take();
             for version in [&mut self.version, &mut self.from].into_iter().flatten() {
-                *version = vector_of(cluster, &self.stage.name, Some(&to), version).await?;
+                *version = vector_of(cluster, &subject.name, Some(&to), version).await?;
             }
         }
         if let (Some(to), Some(_)) = (&self.to, &self.version) {
-            let app = &self.stage.name;
+            let app = &subject.name;
             return Err(Failure::Usage(format!(
                 "no app {app} has a stage {to}: write `APP --to STAGE --version VERSION`"
             )));
@@ -136,14 +171,17 @@ impl Rollback {
     }
 
     /// Returns the Stage, and the vector that it would go back to.
-    async fn target(&self, cluster: &Cluster, request: &RollbackRequest) -> Result<(StageName, String), Failure> {
-        let stage = self.stage.stage(cluster).await?;
+    async fn target(&self, cluster: &Cluster, subject: &Subject) -> Result<(StageName, String), Failure> {
+        let mut request = RollbackRequest::default();
+        request.from.clone_from(&self.from);
+        request.to.clone_from(&self.to);
+        let stage = subject.stage(cluster).await?;
         let target = TargetRef::stage(&stage.landscape, &stage.name);
         // A read-only Stage may have no earlier vector either, which is the less useful answer.
         if cluster.policies().stage(&stage).await.is_ok_and(|stored| is_read_only(&stored)) {
             return Ok((stage, String::new()));
         }
-        let find = async || cluster.promotions().rollback_target(&stage.project, &target, request).await;
+        let find = async || cluster.promotions().rollback_target(&stage.project, &target, &request).await;
         let to = match find().await {
             Err(Refusal::CannotRollBack { .. }) if git::rollback::has_just_merged(cluster, &stage).await => {
                 find().await?
@@ -154,9 +192,9 @@ impl Rollback {
     }
 
     /// Rolls back if this is the cluster of the stage's agent, and otherwise returns the `failure` to find the Stage.
-    async fn run_without_hub(&self, cluster: &Cluster, failure: Failure) -> Result<(), Failure> {
+    async fn run_without_hub(&self, cluster: &Cluster, subject: &Subject, failure: Failure) -> Result<(), Failure> {
         let namespace = self.outcome.result.cluster.namespace.as_deref();
-        let Some(anchor) = anchored::named(cluster, namespace, &self.stage).await? else {
+        let Some(anchor) = anchored::named(cluster, namespace, subject).await? else {
             return Err(anchored::redirect(cluster, failure).await);
         };
         let mut request = remote::RollbackRequest::default();

@@ -4,16 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use konfidence_sdk::git::{Commit, Files, GitError, Remote};
-use tokio::sync::{OwnedMutexGuard, oneshot, watch};
+use tokio::sync::{OwnedMutexGuard, oneshot};
 
 use super::mirror::Mirror;
+use super::round::Round;
 use crate::lock;
-
-/// How long a push waits for the stages that have just lost a race, and are deciding again.
-const GATHERING: Duration = Duration::from_secs(2);
 
 type Pushed = Result<Option<String>, GitError>;
 type Waiting = (Commit, oneshot::Sender<Pushed>);
@@ -24,17 +22,9 @@ pub(super) struct Branch {
     mirror: Arc<tokio::sync::Mutex<Mirror>>,
     /// The commits, and when the last one came. Only a head that was read after that shows that they have lost.
     waiting: Mutex<(Vec<Waiting>, Instant)>,
-    /// The number of pushes that have lost a race and have not been repeated.
-    losers: watch::Sender<usize>,
+    pub(super) round: Round,
     /// By commit, the paths of the reads that wait for the clone.
     reading: Mutex<BTreeMap<String, BTreeSet<String>>>,
-}
-
-/// Returns whether `next` can follow `earlier` unchanged. An empty commit is meant to make other pushes fail, so it goes alone.
-fn can_follow(earlier: &Commit, next: &Commit) -> bool {
-    [earlier, next].iter().all(|commit| commit.new_branch.is_none() && !commit.files.is_empty())
-        && earlier.parent == next.parent
-        && next.files.keys().chain(&next.depends_on).all(|file| !earlier.files.contains_key(file))
 }
 
 impl Branch {
@@ -43,7 +33,7 @@ impl Branch {
             remote: Mutex::new(remote.clone()),
             mirror: Arc::new(Mirror::new(remote).into()),
             waiting: Mutex::new((Vec::new(), Instant::now())),
-            losers: watch::Sender::new(0),
+            round: Round::default(),
             reading: Mutex::default(),
         }
     }
@@ -72,25 +62,25 @@ impl Branch {
             waiting.push((commit.clone(), sender));
             *asked = Instant::now();
         }
-        self.losers.send_modify(|losers| *losers = losers.saturating_sub(1));
-        if tokio::time::timeout(GATHERING, self.losers.subscribe().wait_for(|losers| *losers == 0)).await.is_err() {
-            self.losers.send_replace(0);
-        }
-        let mut mirror = self.mirror().await?;
-        loop {
-            match result.try_recv() {
-                Err(oneshot::error::TryRecvError::Empty) => self.push_waiting(&mut mirror).await,
-                answer => return answer.map_err(|_| GitError::Unavailable("the push was interrupted".into()))?,
+        let pushing = async {
+            let mut mirror = self.mirror().await?;
+            loop {
+                match result.try_recv() {
+                    Err(oneshot::error::TryRecvError::Empty) => self.push_waiting(&mut mirror).await,
+                    answer => return answer.map_err(|_| GitError::Unavailable("the push was interrupted".into()))?,
+                }
             }
-        }
+        };
+        self.round.gather(commit, pushing).await
     }
 
-    /// Takes the commit that has waited longest, and all that can follow it.
+    /// Takes the commit that has waited longest, and all that can follow it. Reverts and rollbacks come first.
     fn next_batch(&self) -> (Vec<Waiting>, Instant) {
         let (waiting, asked) = &mut *lock(&self.waiting);
+        waiting.sort_by_key(|(commit, _)| !commit.is_urgent);
         let mut batch = Vec::<Waiting>::new();
         for (commit, caller) in std::mem::take(waiting).into_iter().filter(|(_, caller)| !caller.is_closed()) {
-            if batch.iter().all(|(earlier, _)| can_follow(earlier, &commit)) {
+            if batch.iter().all(|(earlier, _)| commit.can_follow(earlier)) {
                 batch.push((commit, caller));
             } else {
                 waiting.push((commit, caller));
@@ -112,9 +102,6 @@ impl Branch {
                 Err(error) => Err(error.clone()),
                 Ok(ids) => Ok(ids.get(index).cloned()),
             };
-            if pushed == Ok(None) && commits.len() > 1 {
-                self.losers.send_modify(|losers| *losers += 1);
-            }
             _ = caller.send(pushed);
         }
     }

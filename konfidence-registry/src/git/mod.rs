@@ -7,6 +7,7 @@ mod branch;
 mod command;
 mod hosts;
 mod mirror;
+mod round;
 #[cfg(test)]
 mod tests;
 
@@ -135,6 +136,13 @@ impl Git for GitProgram {
         let branch = self.branch(remote).await?;
         let head = branch.mirror().await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await;
         self.checked(remote, &branch, head).await
+    }
+
+    async fn head_for_push(&self, remote: &Remote, max_age: Duration, is_urgent: bool) -> Result<String, GitError> {
+        let asked = Instant::now();
+        let branch = self.branch(remote).await?;
+        let reading = async { branch.mirror().await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await };
+        self.checked(remote, &branch, branch.round.join(is_urgent, reading).await).await
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {

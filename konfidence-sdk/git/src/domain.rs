@@ -1,7 +1,8 @@
 //! The domain as the kernel drives it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
+use futures::FutureExt;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::retried::RetriedJob;
@@ -17,12 +18,14 @@ use konfidence_types::{Landscape, VectorPromotion, VectorTemplate};
 
 use crate::exchange::{Answer, Exchange};
 use crate::fault::Fault;
-use crate::load::{self, Read};
+use crate::grants::Mark;
+use crate::load::apps::next_round;
+use crate::load::{self, Read, Subject};
 use crate::observe::kinds::{
     Application, CronJob, DaemonSet, Deployment, HelmRelease, Job, Kustomization, Pod, StatefulSet,
 };
 use crate::versions::{Contents, ReadVector};
-use crate::{GitReleases, Snapshot, decide};
+use crate::{GitReleases, Snapshot, decide, polls};
 
 domain_store! {
     /// The kinds that this domain reads and writes.
@@ -57,6 +60,8 @@ pub enum Action {
     LeaveOut,
     /// Notes on the Stage of an app what git has, and asks for the adoption of another writer's commit.
     NoteGit,
+    /// Wakes those apps at rest for which something has changed.
+    Poll,
 }
 
 /// Work that runs in the background.
@@ -69,6 +74,8 @@ pub enum Effect {
     ReadVector(Key<DeliveredStage>, ReadVector),
     /// A request to Argo CD or Flux in another cluster.
     Nudge(Box<Nudge>),
+    /// The poll for the apps of a namespace that are at rest.
+    Poll(polls::Poll),
 }
 
 /// A patch for an object in the cluster of a kubeconfig.
@@ -92,6 +99,12 @@ pub struct Memory {
     pub(crate) reading: Option<(ReadVector, RetriedJob<Contents, Fault>)>,
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     nudges: Vec<konfidence_sdk_core::kernel::Job<()>>,
+    /// The point at which the last exchange has ended.
+    exchange_ended: Arc<Mutex<Mark>>,
+    /// The same, if the last decision was the first on an answer for a push. Grants that are read after that count for the push.
+    pub(crate) round_began: Option<Mark>,
+    seen: Option<Arc<polls::Seen>>,
+    poll: polls::Memory,
 }
 
 impl Domain for GitReleases {
@@ -107,15 +120,19 @@ impl Domain for GitReleases {
     type Memory = Memory;
 
     async fn load(&self, read: &Read<'_>, key: &Self::Key, memory: &Memory) -> Result<Snapshot, StoreError> {
-        load::load(self, read, key, memory).await.map(Snapshot)
+        Ok(Snapshot(if polls::is_poll(key) {
+            polls::load(self, read, key.namespace(), &memory.poll).await?.map(|view| Subject::Poll(view.into()))
+        } else {
+            load::load(self, read, key, memory).await?.map(Subject::Stage)
+        }))
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
-        Ok(facts
-            .snapshot
-            .0
-            .as_ref()
-            .map_or(Plan { gone: true, ..Plan::default() }, |view| decide::decide(view, facts.now)))
+        Ok(match &facts.snapshot.0 {
+            Some(Subject::Stage(view)) => decide::decide(view, facts.now),
+            Some(Subject::Poll(view)) => view.decide(facts.now),
+            None => Plan { gone: true, ..Plan::default() },
+        })
     }
 
     async fn verify(
@@ -137,12 +154,11 @@ impl Domain for GitReleases {
             Effect::Exchange(key, exchange) => {
                 let before =
                     memory.exchange.as_ref().filter(|(last, _)| last.question == exchange.question).map(|(_, job)| job);
-                let job = RetriedJob::start(
-                    &self.background,
-                    key,
-                    before,
-                    exchange.clone().run(self.git.clone(), self.turns.clone(), self.lists.clone()),
-                );
+                let running = exchange.clone().run(self.git.clone(), self.turns.clone(), self.lists.clone());
+                let (grants, ended) = (self.grants.clone(), memory.exchange_ended.clone());
+                let running =
+                    running.inspect(move |_| *ended.lock().unwrap_or_else(PoisonError::into_inner) = grants.mark());
+                let job = RetriedJob::start(&self.background, key, before, running);
                 memory.exchange = Some((*exchange, job));
             }
             Effect::Nudge(nudge) => {
@@ -152,6 +168,7 @@ impl Domain for GitReleases {
                     memory.nudges.push(self.background.spawn([], sending));
                 }
             }
+            Effect::Poll(poll) => poll.start(self, &mut memory.poll),
             Effect::ReadVector(key, reading) => {
                 let before = memory.reading.as_ref().filter(|(last, _)| *last == reading).map(|(_, job)| job);
                 let job = RetriedJob::start(&self.background, key, before, reading.clone().run(self.vectors.clone()));
@@ -162,11 +179,18 @@ impl Domain for GitReleases {
     }
 
     fn decided(memory: &mut Memory, snapshot: &Snapshot, now: Timestamp) {
-        let Some(view) = &snapshot.0 else { return };
+        memory.poll.has_started = false;
+        let Some(Subject::Stage(view)) = &snapshot.0 else { return };
         if let Some(app) = &view.app {
-            app.grants.note_round(app.next_round(now));
+            app.shared_grants.note_round(next_round(app.interval, now));
             memory.promotion.clone_from(&view.promotion);
         }
+        memory.seen = view.app.as_ref().map(|app| app.polls.note(view));
+        let is_new_answer = view.exchange.as_ref().is_some_and(|(exchange, attempt)| {
+            exchange.question.next_push.is_some() && !attempt.is_running() && attempt.ended(now) == now
+        });
+        memory.round_began =
+            is_new_answer.then(|| *memory.exchange_ended.lock().unwrap_or_else(PoisonError::into_inner));
         if let (Some((_, job)), Some((_, seen))) = (&mut memory.exchange, &view.exchange) {
             job.decided(seen, now);
         }

@@ -1,7 +1,7 @@
 //! What an admin has granted to the Stages of one namespace. The apps in it share one read for each round of polls (V36).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
@@ -18,6 +18,7 @@ use crate::load::Read;
 use crate::observe::apps::Kubeconfigs;
 use crate::{GitReleases, Remote, access};
 
+#[derive(PartialEq)]
 pub(crate) struct Grants {
     /// The project's namespace.
     pub(crate) parent: String,
@@ -76,6 +77,12 @@ impl Grants {
         self.allowed.iter().flatten().find(|access| access.url == target.url && access.branch == target.branch)
     }
 
+    /// Returns the clusters in the Secret of an entry.
+    pub(crate) fn kubeconfigs(&self, access: &GitAccess) -> Kubeconfigs {
+        let secret = access.secret.as_ref().and_then(|name| self.secrets.get(name)?.as_ref().ok());
+        secret.map(|secret| access::kubeconfigs(secret)).unwrap_or_default()
+    }
+
     /// Returns the branch of an entry with its credentials, and the clusters in its Secret.
     pub(crate) fn open(&self, access: &GitAccess) -> Result<(Remote, Kubeconfigs), Fault> {
         let remote = Remote::new(&access.url, &access.branch);
@@ -87,15 +94,29 @@ impl Grants {
     }
 }
 
-/// The grants of one namespace, with the round in which they were read.
-type Slot = Arc<futures::lock::Mutex<Option<(i64, Arc<Grants>)>>>;
+/// A point in the order of all reads of grants.
+#[derive(Clone, Copy, Default, PartialEq, PartialOrd)]
+pub(crate) struct Mark(u64);
+
+/// The last read of one namespace's grants.
+struct Known {
+    /// The round of polls and the point at which it began.
+    round: i64,
+    mark: Mark,
+    /// It stays the same `Arc` while the grants stay the same.
+    grants: Arc<Grants>,
+}
+
+type Slot = Arc<futures::lock::Mutex<Option<Known>>>;
 
 #[derive(Default)]
 pub(crate) struct SharedGrants {
     /// The end of the present round. A load has no clock, so decisions report it.
     round: AtomicI64,
-    /// Each namespace has a lock of its own, so that a slow read delays no other project. It was last used in this round.
-    by_namespace: Mutex<BTreeMap<String, (i64, Slot)>>,
+    /// The number of reads that have begun.
+    reads: AtomicU64,
+    /// Each namespace has a lock of its own, so that a slow read delays no other project.
+    by_namespace: Mutex<BTreeMap<String, Slot>>,
 }
 
 impl SharedGrants {
@@ -103,12 +124,37 @@ impl SharedGrants {
         self.round.store(end.as_millisecond(), Ordering::Relaxed);
     }
 
-    fn slot(&self, namespace: &str, round: i64) -> Slot {
+    pub(crate) fn mark(&self) -> Mark {
+        Mark(self.reads.load(Ordering::SeqCst))
+    }
+
+    fn slot(&self, namespace: &str) -> Slot {
+        let round = self.round.load(Ordering::Relaxed);
+        let is_used = |known: &Known| known.round == round || Arc::strong_count(&known.grants) > 1;
         let mut slots = self.by_namespace.lock().unwrap_or_else(PoisonError::into_inner);
-        slots.retain(|_, (used_in, slot)| *used_in == round || Arc::strong_count(slot) > 1);
-        let (used_in, slot) = slots.entry(namespace.into()).or_default();
-        *used_in = round;
-        slot.clone()
+        slots.retain(|_, slot| Arc::strong_count(slot) > 1 || slot.try_lock().is_some_and(|it| it.iter().any(is_used)));
+        slots.entry(namespace.into()).or_default().clone()
+    }
+
+    async fn read(&self, domain: &GitReleases, read: &Read<'_>, namespace: &str) -> Result<Known, StoreError> {
+        let (round, mark) = (self.round.load(Ordering::Relaxed), Mark(self.reads.fetch_add(1, Ordering::SeqCst) + 1));
+        Ok(Known { round, mark, grants: Arc::new(Grants::read(domain, read, namespace).await?) })
+    }
+
+    /// Returns the grants from a live read that has begun after `mark`, or else after this call. Callers share such a read.
+    pub(crate) async fn read_after(
+        &self,
+        domain: &GitReleases,
+        read: &Read<'_>,
+        namespace: &str,
+        mark: Option<Mark>,
+    ) -> Result<Arc<Grants>, StoreError> {
+        let (mark, slot) = (mark.unwrap_or(self.mark()), self.slot(namespace));
+        let mut known = slot.lock().await;
+        match known.as_ref().filter(|known| known.mark > mark) {
+            Some(known) => Ok(known.grants.clone()),
+            None => Ok(keep(&mut known, self.read(domain, read, namespace).await?)),
+        }
     }
 
     /// Returns the grants that were read in this round. A refusal is never taken from those, so a set-up counts at once.
@@ -119,25 +165,29 @@ impl SharedGrants {
         namespace: &str,
         target: &GitTarget,
     ) -> Result<Arc<Grants>, StoreError> {
-        let round = self.round.load(Ordering::Relaxed);
-        let slot = self.slot(namespace, round);
+        let (round, slot) = (self.round.load(Ordering::Relaxed), self.slot(namespace));
         let mut known = slot.lock().await;
-        if let Some((_, grants)) = known.as_ref().filter(|(read_in, _)| *read_in >= round) {
-            if grants.admit(target).is_ok() {
-                return Ok(grants.clone());
-            }
-            // The other apps of the namespace do not wait for this read, which may well end in a refusal again.
-            drop(known);
-            let grants = Arc::new(Grants::read(domain, read, namespace).await?);
-            if grants.admit(target).is_ok() {
-                *slot.lock().await = Some((round, grants.clone()));
-            }
+        let Some(grants) = known.as_ref().filter(|known| known.round >= round).map(|known| known.grants.clone()) else {
+            return Ok(keep(&mut known, self.read(domain, read, namespace).await?));
+        };
+        if grants.admit(target).is_ok() {
             return Ok(grants);
         }
-        let grants = Arc::new(Grants::read(domain, read, namespace).await?);
-        *known = Some((round, grants.clone()));
-        Ok(grants)
+        // The other apps of the namespace do not wait for this read, which may well end in a refusal again.
+        drop(known);
+        let new = self.read(domain, read, namespace).await?;
+        Ok(if new.grants.admit(target).is_ok() { keep(&mut *slot.lock().await, new) } else { new.grants })
     }
+}
+
+/// Keeps the later of two reads, and returns its grants.
+fn keep(known: &mut Option<Known>, mut new: Known) -> Arc<Grants> {
+    match known.take() {
+        Some(old) if old.mark > new.mark => new = old,
+        Some(old) if old.grants == new.grants => new.grants = old.grants,
+        _ => {}
+    }
+    known.insert(new).grants.clone()
 }
 
 #[cfg(test)]
@@ -155,7 +205,7 @@ mod tests {
         let read = Reader::cached(&store as &dyn GitStore);
         let target = GitTarget::default();
         let is_answered = |namespace| domain.grants.get(&domain, &read, namespace, &target).now_or_never().is_some();
-        let slow = domain.grants.slot("slow", 0);
+        let slow = domain.grants.slot("slow");
         let _reading = slow.try_lock().unwrap();
         assert_eq!([is_answered("slow"), is_answered("other")], [false, true]);
     }

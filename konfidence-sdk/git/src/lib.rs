@@ -16,6 +16,7 @@
 //! | `load` | all that a decision on one Stage reads |
 //! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
 //! | `decide` | the rules |
+//! | `polls` | which of the apps at rest are woken |
 //! | `branches` | the names of the branches of our pull requests |
 //! | `signals` | what an operator's monitoring reads from the stored objects |
 //! | `all_pull_requests` | the status of the gates on the pull requests of others |
@@ -52,6 +53,7 @@ mod grants;
 mod load;
 mod new_apps;
 mod observe;
+mod polls;
 mod port;
 #[doc(hidden)]
 pub mod project;
@@ -89,6 +91,7 @@ pub struct GitReleases {
     background: Background<Key<DeliveredStage>>,
     clusters: Option<Arc<dyn Clusters>>,
     grants: Arc<grants::SharedGrants>,
+    polls: Arc<polls::Polls>,
     turns: Arc<exchange::Turns>,
     lists: Arc<exchange::leftovers::Lists>,
     interval: SignedDuration,
@@ -97,12 +100,14 @@ pub struct GitReleases {
 impl GitReleases {
     /// Returns the domain over `git`. The namespace of `settings` has the Secrets with the credentials.
     pub fn new(git: Arc<dyn Git>, settings: Settings) -> Self {
+        let background = Background::default();
         Self {
             git,
             settings,
             vectors: None,
             cluster: Arc::default(),
-            background: Background::default(),
+            polls: Arc::new(polls::Polls::new(background.clone())),
+            background,
             clusters: None,
             grants: Arc::default(),
             turns: Arc::default(),

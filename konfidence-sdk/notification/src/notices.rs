@@ -238,13 +238,10 @@ impl Notices {
             subject.identity = format!("{stage} {} {}", release.promotion, release.vector);
             let detail =
                 with_request(&self.change(&release.previous, &release.vector), &release.requested_by, &release.reason);
-            self.add(
-                &subject,
-                RolledBack,
-                release.promoted_at.as_ref().filter(|_| release.rollback),
-                &format!("{stage} is rolled back to {version}"),
-                &detail,
-            );
+            // Through git, a rollback is only a request at first. The notice that the Stage serves its version follows.
+            let verb = if self.ledgers.contains_key(stage) { "is about to be" } else { "is" };
+            let title = format!("{stage} {verb} rolled back to {version}");
+            self.add(&subject, RolledBack, release.promoted_at.as_ref().filter(|_| release.rollback), &title, &detail);
             self.add(&subject, Serves, release.served_at.as_ref(), &format!("{stage} serves {version}"), &detail);
             let is_unreported = release.delivered == Some(false) && !release.rollback;
             let given = release.promoted_at.as_ref().filter(|_| is_unreported && release.served_at.is_none());
@@ -544,7 +541,7 @@ mod tests {
         for (reason, in_git, expected) in
             [("OtherCause", "v1", false), ("OtherCause", "v2", true), (GIT_NOT_READ, "v1", true)]
         {
-            let annotations = json!({IN_GIT.name(): json!({"vectors": [{"vector": in_git}]}).to_string()});
+            let annotations = json!({IN_GIT.name(): json!({"trail": [{"vector": in_git}]}).to_string()});
             let stage =
                 serde_json::from_value(json!({"metadata": {"annotations": annotations}, "spec": {"vector": "v1"}}));
             let time = "2027-01-04T10:00:00Z";

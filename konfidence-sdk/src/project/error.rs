@@ -124,6 +124,24 @@ pub enum ProjectError {
         /// The requested version, exactly as the caller gave it.
         version: String,
     },
+    /// The code for several apps does not fit their present reviews. Nothing was written.
+    #[error("nothing was approved for {stage}, because {}: read the reviews again", differences.join("; "))]
+    #[non_exhaustive]
+    ReviewsChanged {
+        /// The name of the Landscape whose apps were to be approved.
+        stage: String,
+        /// A sentence about each review that has changed since the code was made.
+        differences: Vec<String>,
+    },
+    /// The stage has no app with this name.
+    #[error("the stage {stage} has no app named {app}: `konfidence status` lists its apps")]
+    #[non_exhaustive]
+    UnknownApp {
+        /// The name that was given.
+        app: String,
+        /// The name of the Landscape.
+        stage: String,
+    },
 }
 
 /// A failed request is [`ProjectError::Store`], whichever rule has sent it.
@@ -173,7 +191,8 @@ impl ProjectError {
             Self::ConsentRequired { undoes_hotfix: false, .. } => (RefusalClass::Refused, "FailedInSource"),
             Self::ConsentRequired { .. } | Self::OutdatedHotfix(_) => (RefusalClass::Refused, "HotfixAtStake"),
             Self::NoCandidate { .. } => (RefusalClass::NotFound, "NoCandidate"),
-            Self::ReviewChanged { .. } => (RefusalClass::Refused, "Changed"),
+            Self::UnknownApp { .. } => (RefusalClass::NotFound, "UnknownApp"),
+            Self::ReviewChanged { .. } | Self::ReviewsChanged { .. } => (RefusalClass::Refused, "Changed"),
             Self::ReadOnly { .. } => (RefusalClass::Refused, "ReadOnly"),
             Self::FeatureMissing { .. } => (RefusalClass::Refused, "FeatureMissing"),
             #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]

@@ -41,6 +41,9 @@ pub(crate) struct State {
     pub(crate) token_expiry: Option<jiff::Timestamp>,
     pub(crate) cancellations: usize,
     pub(crate) comments: usize,
+    /// The files that were read, and the token with which the head was last asked for.
+    pub(crate) read: BTreeSet<String>,
+    pub(crate) last_token: String,
     pub(crate) last_branch: String,
     /// Why a status was last closed.
     pub(crate) last_reason: String,
@@ -90,9 +93,11 @@ impl Host {
 #[async_trait::async_trait]
 impl Git for Host {
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
+        self.state().last_token.clone_from(&remote.credentials.password);
         self.answer()?.head(remote, max_age).await
     }
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        self.state().read.extend(paths.iter().cloned());
         self.answer()?.read(remote, commit, paths).await
     }
     async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {

@@ -77,7 +77,11 @@ fn v8_a_persons_value_stays_until_it_is_overwritten_or_adopted() {
     world.edit("fix");
     world.abort();
     world.expect("fix", "v1", "someone other than Konfidence");
+    world.host.state().is_down = true;
     world.promote("fix");
+    world.expect("fix", "v1", "the host is down");
+    world.host.state().is_down = false;
+    world.run(40);
     world.sync(&json!({}));
     world.expect("fix", "fix", "");
 }

@@ -94,9 +94,9 @@ fn v12_a_pull_request_that_is_reopened_is_not_green() {
         world.promote("v2");
         let head = world.host.open_request().unwrap().head;
         if is_closed_by_person {
-            _ = world.host.decline()
+            _ = world.host.decline();
         } else {
-            world.abort()
+            world.abort();
         }
         world.run(20);
         assert_eq!(world.host.state().gates.last(), Some(&(head, false)));

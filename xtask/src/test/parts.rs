@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
-use std::{env, fmt, fs};
+use std::{env, fmt};
 
 use clap::ValueEnum;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -17,7 +17,7 @@ use super::checks::has_component;
 use super::fetch_with_pinned_server;
 use super::tiers::{TIERS, Tier};
 use crate::program::{self, succeed};
-use crate::{TaskError, TaskResult, files, packages};
+use crate::{TaskError, TaskResult, files, packages, released};
 
 /// The releases whose running controllers are upgraded: by Helm, and by `konfidence install`.
 const RELEASE_WITH_TEMPLATES: &str = "8397d8f";
@@ -172,7 +172,7 @@ impl Piece {
                 if self.part == Part::Image {
                     build_image(root)?;
                     test.command
-                        .env("KONFIDENCE_RELEASED_CONTROLLERS", released_controllers(root, RELEASE_WITH_TEMPLATES)?);
+                        .env("KONFIDENCE_RELEASED_CONTROLLERS", released::controllers(root, RELEASE_WITH_TEMPLATES)?);
                 }
                 if self.part == Part::Git {
                     succeed(
@@ -181,7 +181,7 @@ impl Piece {
                     test.command.env("KONFIDENCE_GIT_FILES", git.path());
                 }
                 if self.part == Part::Install && env::var_os("KONFIDENCE_BASELINE").is_none() {
-                    let controllers = released_controllers(root, RELEASE_WITH_APPLICATIONS)?;
+                    let controllers = released::controllers(root, RELEASE_WITH_APPLICATIONS)?;
                     test.command.env("KONFIDENCE_BASELINE", controllers.with_file_name(""));
                 }
             }
@@ -198,25 +198,6 @@ fn build_image(root: &Path) -> TaskResult {
     let architecture = if env::consts::ARCH == "aarch64" { "--arch=arm64" } else { "--arch=amd64" };
     let mut build = program::command(program::own_path()?, root);
     succeed(build.args(["image", architecture, "--helm"]).args(helm))
-}
-
-/// Builds the controllers of a release from git unless they are in the cache, and returns their path.
-fn released_controllers(root: &Path, release: &str) -> TaskResult<std::path::PathBuf> {
-    let folder = tools::cache("released").map_err(|error| TaskError::new(error.to_string()))?.join(release);
-    let controllers = folder.join("konfidence-controllers");
-    if !controllers.exists() {
-        let source = files::scratch()?;
-        let unpack = r#"git archive "$0" | tar --extract --directory "$1""#;
-        succeed(program::command("bash", root).args(["-o", "pipefail", "-c", unpack, release]).arg(source.path()))?;
-        let mut cargo = program::cargo(source.path(), &["build", "--locked", "--bin=konfidence-controllers"]);
-        cargo.args(["--package=konfidence-controllers", "--target-dir=target"]);
-        succeed(cargo.env("CARGO_PROFILE_DEV_DEBUG", "0").env("CARGO_INCREMENTAL", "0"))?;
-        let (built, unfinished) =
-            (source.path().join("target/debug/konfidence-controllers"), folder.join("unfinished"));
-        let stored = fs::create_dir_all(&folder).and_then(|()| fs::copy(built, &unfinished));
-        stored.and_then(|_| fs::rename(&unfinished, &controllers)).map_err(files::failed(&controllers))?;
-    }
-    Ok(controllers)
 }
 
 /// Lints the SDK with the sets of features that CI's lints leave out.

@@ -7,6 +7,7 @@ use konfidence_sdk::types::delivery::condition_type::RETURNED;
 use konfidence_sdk::types::delivery::{
     ActivationPhase, ActivationReason, DeliveredStage, ReturnReason, VectorActivation,
 };
+use konfidence_sdk::types::git::{GIT_NOT_READ, UNREADY};
 use konfidence_sdk::types::{ServingReason, condition, condition_type};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -59,7 +60,10 @@ impl DeliveryMetrics {
 
     pub(super) fn count_stages(&self, change: &Change<DeliveredStage>) {
         self.stages.follow(change, |stage| {
-            condition(&stage.status.as_ref()?.conditions, condition_type::SERVING)?.reason.parse::<ServingReason>().ok()
+            let conditions = &stage.status.as_ref()?.conditions;
+            // Nobody can tell whether such a Stage serves, and its repository has an alert of its own (V86).
+            let awaits_git = condition(conditions, UNREADY).is_some_and(|unready| unready.reason == GIT_NOT_READ);
+            condition(conditions, condition_type::SERVING).filter(|_| !awaits_git)?.reason.parse::<ServingReason>().ok()
         });
         self.returns.follow(change, |stage| {
             condition(&stage.status.as_ref()?.conditions, RETURNED)?.reason.parse::<ReturnReason>().ok()
@@ -110,6 +114,22 @@ mod tests {
     use konfidence_sdk::types::delivery::VectorDeployment;
 
     use super::*;
+
+    #[test]
+    fn v86_a_stage_that_waits_for_git_has_no_fault_of_its_own() {
+        for (reason, expected) in [(GIT_NOT_READ, 0), ("OtherCause", 1)] {
+            let metrics = DeliveryMetrics::register(&mut Registry::default());
+            let conditions = [("Serving", "BackendNotReady"), (UNREADY, reason)].map(|(type_, reason)| {
+                json!({"type": type_, "status": "", "reason": reason, "message": "", "lastTransitionTime": "2026-09-01T06:00:00Z"})
+            });
+            let stage = json!({"metadata": {}, "spec": {"vector": "v1"}, "status": {"conditions": conditions}});
+            metrics.count_stages(&Change {
+                before: None,
+                after: Some(Ok(Arc::new(serde_json::from_value(stage).unwrap()))),
+            });
+            assert_eq!(metrics.stages.of("BackendNotReady").get(), expected, "{reason}");
+        }
+    }
 
     #[tokio::test]
     async fn r67_an_activation_and_its_stage_are_counted() {

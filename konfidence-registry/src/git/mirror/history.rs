@@ -53,6 +53,11 @@ impl Index {
         !self.commits.is_empty()
     }
 
+    /// Adds a commit of our own, with the blobs that it has replaced.
+    pub(super) fn add_own(&mut self, id: &str, parent: &str, before: BTreeMap<String, Option<String>>) {
+        self.commits.insert(id.into(), Change { parent: Some(parent.into()), before });
+    }
+
     /// Adds the output of `git log --raw -z`. Returns the commit without a parent, which the edge of a shallow clone also is.
     fn add(&mut self, log: &[u8]) -> Option<String> {
         let text = String::from_utf8_lossy(log);
@@ -97,14 +102,14 @@ struct Walk {
 }
 
 /// Returns the whole blobs in the output of `git cat-file --batch`, which may have been cut off.
-fn texts_in(mut output: &[u8]) -> BTreeMap<String, String> {
+pub(super) fn blobs_in(mut output: &[u8]) -> BTreeMap<String, &[u8]> {
     let mut next = || {
         let (header, rest) = output.split_at_checked(output.iter().position(|byte| *byte == b'\n')? + 1)?;
         let header = String::from_utf8_lossy(header);
         let [id, "blob", size] = header.split_whitespace().collect::<Vec<_>>()[..] else { return None };
         let (text, rest) = rest.split_at_checked(size.parse().ok()?)?;
         output = rest.get(1..)?;
-        Some((id.to_owned(), String::from_utf8_lossy(text).into_owned()))
+        Some((id.to_owned(), text))
     };
     std::iter::from_fn(&mut next).collect()
 }
@@ -245,9 +250,8 @@ impl Mirror {
             self.fetch_blobs(wanted).await;
         }
         if !unread.is_empty() {
-            texts.extend(texts_in(
-                &self.git_up_to(MAX_BYTES, &["cat-file", "--batch"], &(unread.join("\n") + "\n")).await?,
-            ));
+            let output = self.git_up_to(MAX_BYTES, &["cat-file", "--batch"], &(unread.join("\n") + "\n")).await?;
+            texts.extend(blobs_in(&output).into_iter().map(|(id, blob)| (id, String::from_utf8_lossy(blob).into())));
         }
         Ok(texts)
     }

@@ -3,16 +3,16 @@
 mod ancestry;
 mod changes;
 mod history;
+mod pushing;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::Instant;
 
-use konfidence_sdk::git::{Commit, Files, GitError, LoggedCommit, Remote};
+use konfidence_sdk::git::{Files, GitError, LoggedCommit, Remote};
 use tempfile::TempDir;
 
 use super::command;
@@ -50,6 +50,7 @@ pub(super) struct Mirror {
     /// The head, and when the request that showed it began.
     head: Option<(Instant, String)>,
     commits: BTreeSet<String>,
+    own: BTreeMap<String, pushing::OwnCommit>,
     /// Those whose history has been fetched. A shallow fetch cuts that off again.
     deepened: BTreeSet<String>,
     /// The last failure to fetch the head, and when it ended. The callers that have waited for it share it.
@@ -88,6 +89,7 @@ impl Mirror {
             folder: None,
             head: None,
             commits: BTreeSet::new(),
+            own: BTreeMap::new(),
             deepened: BTreeSet::new(),
             outage: None,
             lookups: BTreeMap::new(),
@@ -178,6 +180,7 @@ impl Mirror {
     }
 
     pub(super) async fn list(&mut self, commit: &str, folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
+        let commit = &*self.base_of(commit);
         let listing = if let Some(known) = self.last_listing.take().filter(|(known, _)| known == commit) {
             known
         } else {
@@ -227,20 +230,45 @@ impl Mirror {
         Ok(())
     }
 
+    /// Returns what those of `paths` are that `commit` has. A folder has the id that it had before our own commits, which keep all names.
+    async fn find<'a>(&mut self, commit: &str, paths: &'a [String]) -> Result<Vec<(&'a String, Lookup)>, GitError> {
+        let base = self.base_of(commit);
+        self.look_up(&base, paths).await?;
+        let own: Vec<_> = self.own_commits(commit).collect();
+        let find = |path: &String| {
+            let changed = own.iter().find_map(|own| own.changed.get(path));
+            changed.map(|entry| Ok(Some(entry.clone()))).or_else(|| self.lookup(&base, path).cloned())
+        };
+        Ok(paths.iter().filter_map(|path| Some((path, find(path)?))).collect())
+    }
+
     async fn entries(&mut self, commit: &str, paths: &[String]) -> Result<Entries, GitError> {
-        self.look_up(commit, paths).await?;
-        let found = paths.iter().filter_map(|path| Some((path, self.lookup(commit, path)?.clone().transpose()?)));
+        let found = self.find(commit, paths).await?.into_iter();
+        let found = found.filter_map(|(path, lookup)| Some((path, lookup.transpose()?)));
         found.map(|(path, entry)| Ok((path.clone(), entry?))).collect()
     }
 
-    /// Fetches the blobs of `paths` with one request, where git would send one for each.
+    /// Reads the blobs of `paths` with one request and one process, where each would need its own.
     pub(super) async fn prefetch(&mut self, commit: &str, paths: &[String]) -> Result<(), GitError> {
-        self.look_up(commit, paths).await?;
-        let unread = paths.iter().filter_map(|path| {
-            let (mode, id) = self.lookup(commit, path)?.clone().ok()??;
-            (mode != "040000" && self.kept_text(path, &id).is_none()).then_some(id)
+        let unread = self.find(commit, paths).await?.into_iter().filter_map(|(path, lookup)| {
+            let (mode, id) = lookup.ok()??;
+            (mode != "040000" && self.kept_text(path, &id).is_none()).then_some((path, id))
         });
-        self.fetch_blobs(unread.collect()).await;
+        let unread: Vec<_> = unread.collect();
+        let ids: BTreeSet<_> = unread.iter().map(|(_, id)| id.clone()).collect();
+        if ids.len() > 1 {
+            self.fetch_blobs(ids.clone()).await;
+            // What is missing here is read by itself afterwards, and gets its own error then.
+            let input = Vec::from_iter(ids).join("\n") + "\n";
+            let output =
+                self.git_up_to(command::MAX_OUTPUT, &["cat-file", "--batch"], &input).await.unwrap_or_default();
+            let blobs = history::blobs_in(&output);
+            for (path, id) in unread {
+                if let Some(text) = blobs.get(&id).and_then(|blob| str::from_utf8(blob).ok()) {
+                    self.keep_text(path, id, text.into());
+                }
+            }
+        }
         Ok(())
     }
 
@@ -272,10 +300,15 @@ impl Mirror {
         }
         let arguments = if mode == "040000" { ["ls-tree", "--name-only", &id] } else { ["cat-file", "blob", &id] };
         let text = self.git(&arguments, "").await.map_err(|why| GitError::Unavailable(format!("{path}: {why}")))?;
-        let kept = self.texts.entry(path.into()).or_default();
-        kept.insert(0, (id, text.clone()));
-        self.garbage += kept.split_off(kept.len().min(2)).iter().map(|(_, text)| text.len()).sum::<usize>();
+        self.keep_text(path, id, text.clone());
         Ok(text)
+    }
+
+    fn keep_text(&mut self, path: &str, id: String, text: String) {
+        let kept = self.texts.entry(path.into()).or_default();
+        kept.retain(|(known, _)| *known != id);
+        kept.insert(0, (id, text));
+        self.garbage += kept.split_off(kept.len().min(2)).iter().map(|(_, text)| text.len()).sum::<usize>();
     }
 
     pub(super) async fn log(&mut self, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
@@ -315,71 +348,5 @@ impl Mirror {
         self.commits.extend(commits.iter().map(|commit| commit.id.clone()));
         self.last_log = Some(([from, to].map(str::to_owned), commits.clone()));
         Ok(commits)
-    }
-
-    /// Stores a commit without an index, so that its cost does not grow with the number of files.
-    async fn store(&mut self, commit: &Commit, parent: &str) -> Result<String, GitError> {
-        let Commit { author, message, files, .. } = commit;
-        let entries = self.entries(&commit.parent, &files.keys().cloned().collect::<Vec<_>>()).await?;
-        let author = author.replace('\n', " ");
-        let mut script = format!(
-            "commit refs/made\nmark :1\ncommitter {author} now\ndata {}\n{message}\nfrom {parent}\n",
-            message.len() + 1
-        );
-        for (path, text) in files {
-            let (mode, _) =
-                entries.get(path).ok_or_else(|| GitError::Refused(format!("the branch has no file {path}")))?;
-            _ = writeln!(script, "M {mode} inline {}\ndata {}\n{text}", serde_json::json!(path), text.len());
-        }
-        let mut id = self
-            .git(&["fast-import", "--quiet", "--force", "--date-format=now"], &(script + "\nget-mark :1\n"))
-            .await?;
-        if !self.remote.credentials.signing_key.is_empty() {
-            let (name, address) = author.trim_end_matches('>').split_once(" <").unwrap_or_default();
-            let [name, address, tree] =
-                [format!("user.name={name}"), format!("user.email={address}"), format!("{}^{{tree}}", id.trim())];
-            id = self
-                .git(&["-c", &name, "-c", &address, "commit-tree", "-S./key", "-p", parent, &tree], message)
-                .await?;
-        }
-        self.commits.insert(id.trim().into());
-        Ok(id.trim().into())
-    }
-
-    /// Pushes commits with one parent on top of each other, and returns their ids, or none after a lost race.
-    ///
-    /// A plain push would succeed after the branch was reset to an ancestor, and restore the removed commits.
-    pub(super) async fn push(&mut self, commits: &[Commit], asked: Instant) -> Result<Vec<String>, GitError> {
-        let mut ids = Vec::new();
-        let Some(Commit { parent, new_branch, .. }) = commits.first() else { return Ok(ids) };
-        let is_new = new_branch.is_some();
-        if !is_new && self.known_head(asked).is_some_and(|head| head != *parent) {
-            return Ok(ids);
-        }
-        let mut last = parent.clone();
-        for commit in commits {
-            last = self.store(commit, &last).await?;
-            ids.push(last.clone());
-        }
-        let branch = format!("refs/heads/{}", new_branch.as_ref().unwrap_or(&self.remote.branch));
-        let lease = format!("--force-with-lease={branch}:{}", if is_new { "" } else { parent });
-        let began = Instant::now();
-        match self.git(&["push", "--porcelain", "--no-thin", &lease, "origin", &format!("{last}:{branch}")], "").await {
-            Ok(_) if is_new => {}
-            Ok(_) => self.head = Some((began, last)),
-            // Hosts word a lost race in many ways, so the branch decides.
-            Err(GitError::Rejected(_)) if is_new && self.has_branch(&branch).await? => ids.clear(),
-            Err(GitError::Rejected(_)) if !is_new && self.head(began).await? != *parent => ids.clear(),
-            Err(error) => {
-                self.head = None;
-                return Err(error);
-            }
-        }
-        Ok(ids)
-    }
-
-    pub(super) async fn try_push(&mut self) -> Result<(), GitError> {
-        let head = self.head(Instant::now()).await?;
-        self.git(&["push", "--dry-run", "origin", &format!("{head}:refs/heads/konfidence/dry-run")], "").await.map(drop)
     }
 }

@@ -63,6 +63,36 @@ impl Origin {
 }
 
 #[tokio::test]
+async fn v89_a_round_is_one_push_that_need_not_be_read_back() {
+    let Some(origin) = Origin::new() else { return };
+    let first = origin.shell("git config receive.denyCurrentBranch ignore; put other 1; put tag 1; git rev-parse HEAD");
+    let (git, remote, paths) = (&origin.git, &origin.remote, ["other".to_owned(), "tag".to_owned()]);
+    assert_eq!(origin.history(Some(&first), false).await.1, "");
+    git.read(remote, &first, &paths).await.unwrap();
+    let mut commits = Vec::new();
+    for path in &paths {
+        let mut commit = konfidence_sdk::git::Commit::default();
+        commit.parent = git.head_for_push(remote, Duration::ZERO, false).await.unwrap();
+        (commit.author, commit.files) = ("a <a@b>".into(), [(path.clone(), "2".into())].into());
+        commits.push(commit);
+    }
+    let pushed = futures::future::try_join_all(commits.iter().map(|commit| git.push(remote, commit))).await.unwrap();
+    let ids = pushed.into_iter().flatten().collect::<Vec<_>>();
+    assert_eq!(
+        origin.shell(&format!("git rev-list --reverse {first}..; git reflog main | grep -c push")),
+        ids.join("\n") + "\n1"
+    );
+
+    origin.shell("mv .git gone");
+    for (id, expected) in ids.iter().zip(["21", "22"]) {
+        assert_eq!(git.read(remote, id, &paths).await.unwrap().into_values().collect::<String>(), expected);
+    }
+    assert_eq!(git.head(remote, Duration::from_mins(1)).await.unwrap(), ids[1]);
+    origin.shell("mv gone .git");
+    assert_eq!(origin.history(Some(&first), false).await, (HistoryStart::Since, "2".into()));
+}
+
+#[tokio::test]
 async fn v45_a_history_follows_the_first_parents() {
     let Some(origin) = Origin::new() else { return };
     let first = origin.shell("put tag 1; git rev-parse HEAD");

@@ -91,7 +91,7 @@ pub(super) async fn stack(double: &Double, git: &GitProgram) {
     let upper = propose(git, &lower, "upper", FILES[1]).await;
     propose(git, &double.protected, "other", FILES[1]).await;
     let listed = git.list_pull_requests(&double.main).await.unwrap();
-    assert_eq!(Vec::from_iter(listed.iter().map(|it| it.request.number)), [2, 1]);
+    assert_eq!(listed.iter().map(|it| it.request.number).collect::<Vec<_>>(), [2, 1]);
     let changes = git.changes(&double.main, &upper.head, &[]).await.unwrap().unwrap();
     assert_eq!(changes.files, FILES, "its merge brings the lower one too");
 }

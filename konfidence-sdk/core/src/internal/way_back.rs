@@ -107,7 +107,9 @@ mod tests {
     fn shown(log: &str, annotations: &[(&str, serde_json::Value)]) -> String {
         let mut vectors: Vec<_> = log.split(' ').map(|versions| format!("{VERSIONS}{versions}")).collect();
         let mut history = VersionHistory::default();
-        vectors.iter().for_each(|vector| history.record("c", &Versions::in_name(vector).unwrap()));
+        for vector in &vectors {
+            history.record("c", &Versions::in_name(vector).unwrap());
+        }
         vectors.reverse();
         let mut stage = Stage::new("web", StageSpec::default());
         stage.put(&IN_GIT, Some(&InGit::default()));

@@ -50,12 +50,12 @@ impl Sides {
             of_source.iter().all(|(_, left)| *left != in_stage)
                 && states(own, target).take_while(|(tag, _)| *tag == present).any(|(_, earlier)| earlier != in_stage)
         };
-        let moves = moved.iter().map(|(version, in_source)| Move {
+        let all = moved.iter().map(|(version, in_source)| Move {
             component: field.component.clone(),
             version: version.clone(),
             in_source: in_source.clone(),
             in_stage: in_stage.clone(),
         });
-        (!moved.is_empty() && !has_followed()).then(|| moves.collect())
+        (!moved.is_empty() && !has_followed()).then(|| all.collect())
     }
 }

@@ -205,7 +205,7 @@ fn v80_only_a_repository_that_the_source_has_left_counts() {
         let texts: Vec<_> = texts.collect();
         for compares_keys in [true, false] {
             let sides = Sides { compares_keys, ..sides("cart/values-STAGE.yaml", "tag", "main") };
-            let (reading, _) = replay(sides, &Vec::from_iter(texts.iter().map(|(file, text)| (*file, &**text))));
+            let (reading, _) = replay(sides, &texts.iter().map(|(file, text)| (*file, &**text)).collect::<Vec<_>>());
             let moves = reading.comparison.unwrap_or_default().moves;
             let moves: Vec<_> =
                 moves.iter().map(|it| format!("{} {} {}", it.version, it.in_source, it.in_stage)).collect();

@@ -72,7 +72,7 @@ pub(super) fn goal<'a>(
         None => {}
         // An open pull request stays while the cause may end by itself, and its status says so (V12).
         Some(Effect::WaitsForGates | Effect::WaitsForCluster | Effect::WaitsForRollback) if is_proposed => {
-            obstacle = None
+            obstacle = None;
         }
         Some(Effect::Held) if is_proposed => {}
         Some(_) => return (revert, obstacle),

@@ -13,9 +13,9 @@ use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
 use kube::core::ApiResource;
 use serde_json::{Value, json};
 
-use super::{INTERVAL, confirmed, eligibility, forms, release, suspects};
+use super::{INTERVAL, confirmed, eligibility, forms, goal, release, suspects, writing};
 use crate::domain::Nudge;
-use crate::exchange::{Answer, Exchange, Question};
+use crate::exchange::{Answer, Exchange, NextPush, Question};
 use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::kinds::{Application, Body, HelmRelease};
@@ -24,6 +24,8 @@ use crate::record::{Phase, Record, Release};
 use crate::{Action, Effect, GitReleases, GitStore, Remote, branches, fields};
 
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(1), INTERVAL);
+/// How old a head may be that a new Stage takes from another Stage's fetch.
+const NEW_STAGE_HEAD_AGE: Duration = Duration::from_secs(1);
 /// How often an open pull request is read.
 const PULL_REQUEST_INTERVAL: SignedDuration = SignedDuration::from_secs(15);
 /// The same while our other pull requests wait for it.
@@ -33,14 +35,16 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
     let record = &view.record;
     let proposed = record.pending.as_ref().filter(|pending| pending.release.phase == Phase::Proposing);
     let candidate = proposed.map(|pending| eligibility::proposed(view, record, pending, now));
+    let wanted = record.pending.is_none().then(|| eligibility::wanted(view, record, now)).flatten();
+    let objections = wanted.as_ref().map(|wanted| eligibility::check(view, wanted, None)).unwrap_or_default();
     // The recorded histories may be a poll behind. So git is read for the earlier stages once nothing else is in the way.
-    let needs_histories = match (&candidate, &record.pending) {
-        (Some(candidate), _) => candidate.consent.origin != Origin::Return,
-        (None, Some(_)) => false,
-        (None, None) => eligibility::wanted(view, record, now).is_some_and(|wanted| {
-            wanted.consent.origin != Origin::Return && eligibility::check(view, &wanted, None).is_empty()
-        }),
-    };
+    let needs_histories = candidate.as_ref().or(wanted.as_ref()).is_some_and(|it| it.consent.origin != Origin::Return)
+        && objections.is_empty();
+    let may_push =
+        !view.target.pull_request && record.pending.is_none() && record.edit.is_none() && !view.is_adoption();
+    let goal = may_push.then(|| goal::goal(view, record, wanted.as_ref(), &objections).0).flatten();
+    let next_push =
+        goal.map(|goal| &goal.stage_vector.id).filter(|id| record.committed.as_ref().is_some_and(|it| it.id != **id));
     Question {
         remote: remote.clone(),
         target: view.target.clone(),
@@ -49,6 +53,7 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
         wanted: record.pending.as_ref().map(|_| view.wanted.id.clone()),
         candidate,
         earlier: if needs_histories { view.source.branches.clone() } else { Vec::new() },
+        next_push: next_push.map(|id| NextPush { id: id.clone(), goes_back: goal::goes_back(view, id) }),
     }
 }
 
@@ -82,7 +87,20 @@ fn schedule(
     now: Timestamp,
 ) -> Option<(Timestamp, Duration)> {
     let form = forms::of(view);
-    let Some((last, attempt)) = &view.exchange else { return Some((now, Duration::ZERO)) };
+    let Some((last, attempt)) = &view.exchange else {
+        // A set-up creates many Stages at once, which have recorded nothing that an older head could contradict.
+        let is_new = view.record.committed.is_none() && question.pending.is_none();
+        return Some((now, if is_new { NEW_STAGE_HEAD_AGE } else { Duration::ZERO }));
+    };
+    // A release that only waits for its round has written nothing, and must not delay the Stage's revert.
+    let goes_back = |question: &Question| question.next_push.as_ref().map(|next| next.goes_back);
+    let delays_revert = (goes_back(&last.question), goes_back(question)) == (Some(false), Some(true));
+    // A commit may still be waiting for the others of its round when its gate closes. It is then taken out (V89).
+    let phase = |question: &Question| question.pending.as_ref().map(|pending| pending.release.phase.clone());
+    let is_unwanted = (phase(&last.question), phase(question)) == (Some(Phase::Pushing), Some(Phase::Fencing));
+    if attempt.is_running() && (delays_revert || is_unwanted) {
+        return Some((now, Duration::ZERO));
+    }
     // Its end wakes the Stage. Cancelling it could leave a pull request that opens after the search for it.
     if attempt.is_running() {
         return None;
@@ -105,8 +123,16 @@ fn schedule(
     // A push fails unless its parent is still the head, so the histories of its own branch need no new fetch.
     let is_leased =
         !view.target.pull_request && question.earlier.iter().all(|earlier| earlier.remote == question.remote);
-    let differs_in_histories = Question { earlier: question.earlier.clone(), ..last.question.clone() } == *question;
-    Some((now, if is_leased && differs_in_histories { max_age } else { Duration::ZERO }))
+    let (earlier, next_push) = (question.earlier.clone(), question.next_push.clone());
+    let differs_in_histories = Question { earlier, next_push, ..last.question.clone() } == *question;
+    // If the record has just taken over the last answer, such as our own push, that need not be read back.
+    let is_recorded = |answer: &Answer| {
+        view.record.committed.as_ref().is_some_and(|release| writing::agree(view, &answer.values, &release.values))
+    };
+    let follows_answer = question.pending.is_none()
+        && (&last.question.remote, &last.question.target) == (&question.remote, &question.target)
+        && matches!(&attempt.result, Some(Ok(answer)) if is_recorded(answer));
+    Some((now, if is_leased && (differs_in_histories || follows_answer) { max_age } else { Duration::ZERO }))
 }
 
 pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Timestamp, plan: &mut Plan<GitReleases>) {
@@ -138,6 +164,7 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
         sides: if is_going_back { None } else { view.source.sides.clone() },
         identity: if view.target.pull_request { branches::identity(&*view.stage) } else { String::new() },
+        joins_round: view.exchange.as_ref().is_none_or(|(last, _)| last.question != question),
         recorded,
         max_age,
         now,

@@ -58,6 +58,8 @@ use crate::{Action, GitReleases, GitStore};
 
 /// How often git is read at rest.
 const INTERVAL: SignedDuration = SignedDuration::from_secs(30);
+/// How often an app at rest is reconciled although its poll has found no change (V88).
+const SLOW_PASS: SignedDuration = SignedDuration::from_mins(5);
 
 /// What a family of rules has found that keeps git from its goal.
 #[derive(Clone, Debug, PartialEq)]
@@ -79,6 +81,9 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
         Err(why) => {
             plan.steps = reports::refusal(view, &(DeployerReason::InvalidLandscape, why.to_string()), now);
             plan.steps.extend(form.report_fault(view, why));
+            if plan.steps.is_empty() {
+                plan.steps.extend(outages::of_access(view, why, now));
+            }
             return plan;
         }
     };
@@ -144,6 +149,10 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
             plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));
         }
         plan.steps.extend(note);
+        let runs = watch.is_some_and(|watch| watch.progress.0 == DeployerReason::VectorDeployed && !watch.is_troubled);
+        if runs && plan.steps.is_empty() && obstacles.is_empty() && view.answer_at_rest().is_some() {
+            plan.wake_up = Some(form.next_poll(after(now, SLOW_PASS), INTERVAL));
+        }
     }
     plan
 }

@@ -2,12 +2,15 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::ledger::{LEDGER, Ledger};
 use konfidence_sdk_core::internal::marks::outages::{Cause, Outage};
+use konfidence_sdk_core::kernel::{Step, Write};
 
-use crate::GitError;
 use crate::access::repository_of;
 use crate::fault::Fault;
 use crate::load::View;
+use crate::{Action, GitError, GitReleases};
 
 /// Returns the outage that follows from the `stored` one and from the last exchange.
 pub(super) fn updated(view: &View, stored: Option<Outage>, now: Timestamp) -> Option<Outage> {
@@ -16,9 +19,21 @@ pub(super) fn updated(view: &View, stored: Option<Outage>, now: Timestamp) -> Op
         Some(Err(Fault::Git(error))) => Some(error),
         // Git has answered, with files that cannot be used.
         Some(Err(_)) => None,
-        Some(Ok(answer)) => answer.host_fault.as_ref(),
+        Some(Ok(answer)) => answer.host_fault.as_ref().or_else(|| answer.proposal.as_ref()?.status_fault.as_ref()),
     };
     after(stored, &repository_of(&view.target.url), error, to_the_second(now))
+}
+
+/// Returns the write that records an outage because the project's credentials cannot be used, as without their Secret.
+pub(super) fn of_access(view: &View, fault: &Fault, now: Timestamp) -> Option<Step<GitReleases>> {
+    let (Fault::Access(why), stored) = (fault, Ledger::of(&*view.stage)) else { return None };
+    let (repository, error) = (repository_of(&view.target.url), GitError::Refused(why.clone()));
+    let outage = after(stored.outage.clone(), &repository, Some(&error), to_the_second(now));
+    // A Stage without entries is still being set up.
+    (outage != stored.outage && !stored.entries.is_empty()).then(|| {
+        let ledger = Ledger { outage, ..stored };
+        Step::write(Action::NoteGit, Write::edit(&*view.stage, |stage| stage.put(&LEDGER, Some(&ledger))))
+    })
 }
 
 fn after(stored: Option<Outage>, repository: &str, error: Option<&GitError>, now: Timestamp) -> Option<Outage> {

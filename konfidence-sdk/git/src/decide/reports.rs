@@ -15,7 +15,7 @@ use konfidence_types::git::{COMMIT, GIT_NOT_READ, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
 
 use super::watching::Watch;
-use super::{Obstacle, confirmed, forms};
+use super::{Obstacle, confirmed, forms, goal, writing};
 use crate::load::View;
 use crate::observe::{Observed, Sight};
 use crate::record::{Aborted, Pending, Phase};
@@ -105,7 +105,11 @@ impl Findings<'_> {
         let is_committed =
             record.pending.is_none() && record.committed.as_ref().is_some_and(|release| release.id == id);
         let progress = self.watch.filter(|_| is_committed).map(|watch| watch.progress.clone());
-        let verdict = progress.or(self.holdup()).or(self.edit()).or(self.obstacle());
+        // A vector with the other writer's values adopts them as soon as git has been read again.
+        let values = goal::values_of(view, record, &view.wanted).and_then(Result::ok);
+        let adopts =
+            values.zip(record.edit.as_ref()).is_some_and(|(own, edit)| writing::agree(view, &own, &edit.values));
+        let verdict = progress.or(self.holdup()).or(self.edit().filter(|_| !adopts)).or(self.obstacle());
         verdict.unwrap_or((Deploying, "the vector is being committed".into()))
     }
 

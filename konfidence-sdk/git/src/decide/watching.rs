@@ -34,6 +34,7 @@ const POLLS: [SignedDuration; 3] =
 const NUDGE_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 
 /// What the cluster shows of the committed release.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent findings")]
 pub(super) struct Watch {
     pub(super) progress: Verdict,
     /// Whether the release itself has failed.

@@ -305,8 +305,10 @@ fn begin(
     }
     let expected = expected(view, record)?;
     note_edit(view, record, &expected, answer);
-    // The goal's values depend on what was just noted, so that is recorded first.
-    let goal = goal.filter(|_| record.unversioned == view.record.unversioned)?;
+    // The goal's values depend on what was just noted, so that is recorded first. So are versions that were just read,
+    // because the earlier stages' histories are asked for only then (V45).
+    let was_known = |goal: &&Goal<'_>| view.record.versions.contains_key(&goal.stage_vector.vector);
+    let goal = goal.filter(was_known).filter(|_| record.unversioned == view.record.unversioned)?;
     if record.edit.is_none() && record.committed.as_ref().is_some_and(|committed| committed.id == goal.stage_vector.id)
     {
         return None;

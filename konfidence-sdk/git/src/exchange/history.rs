@@ -51,6 +51,10 @@ pub(crate) struct Readings {
 }
 
 impl Readings {
+    pub(crate) fn has_fault(&self) -> bool {
+        self.fault.is_some()
+    }
+
     /// Returns the `recorded` histories, continued as far as git was read.
     pub(crate) fn over(&self, mut recorded: Histories) -> Histories {
         if let Some(own) = &self.own {

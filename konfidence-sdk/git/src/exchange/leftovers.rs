@@ -18,10 +18,11 @@ const CLOSING: &str = "Konfidence has closed this pull request, because it has n
     restore from a backup. It opens another one if the version is still wanted. The pull request's branch is kept.";
 
 type List = Result<Arc<Vec<ListedPullRequest>>, GitError>;
+type Slot = Arc<futures::lock::Mutex<Option<(Timestamp, List)>>>;
 
 /// The last list of each branch's pull requests, with its time.
 #[derive(Default)]
-pub(crate) struct Lists(std::sync::Mutex<BTreeMap<Remote, Arc<futures::lock::Mutex<Option<(Timestamp, List)>>>>>);
+pub(crate) struct Lists(std::sync::Mutex<BTreeMap<Remote, Slot>>);
 
 impl Lists {
     async fn get(&self, git: &dyn Git, remote: &Remote, now: Timestamp) -> List {

@@ -47,6 +47,14 @@ pub(crate) struct Question {
     pub(crate) candidate: Option<Candidate>,
     /// The earlier stages, whose histories are read too while a version is about to be committed or merged.
     pub(crate) earlier: Vec<Branch>,
+    /// The release that is pushed next, unless the answer speaks against it.
+    pub(crate) next_push: Option<NextPush>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct NextPush {
+    pub(crate) id: String,
+    pub(crate) goes_back: bool,
 }
 
 /// One run of a question.
@@ -74,6 +82,8 @@ pub struct Exchange {
     pub(crate) sides: Option<Arc<Sides>>,
     /// The answer of the last run, from which this one takes what cannot have changed.
     pub(crate) last: Option<Arc<Answer>>,
+    /// Whether the head is read for the next push. A repeated question only waits for an obstacle to end.
+    pub(crate) joins_round: bool,
     /// The files of the earlier stages, whose versions have allowed the pending commit.
     pub(crate) depends_on: Vec<String>,
     /// What marks the branches of the Stage's pull requests.
@@ -116,6 +126,13 @@ pub(crate) struct Answer {
     repetitions: u32,
 }
 
+impl Answer {
+    /// Returns whether the stage has other versions than its source, or is not known to have the same.
+    pub(crate) fn compares_configuration(&self) -> bool {
+        self.readings.configuration.as_ref().is_some_and(|reading| reading.comparison.is_some())
+    }
+}
+
 impl Exchange {
     /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
     pub(crate) async fn run(
@@ -144,9 +161,10 @@ impl Exchange {
             None => self.max_age,
         };
         answer.is_pushed = pushed.is_some();
-        answer.head = match &pushed {
-            Some(head) => head.clone(),
-            None => git.head(remote, max_age).await?,
+        answer.head = match (&pushed, self.question.next_push.as_ref().filter(|_| self.joins_round)) {
+            (Some(head), _) => head.clone(),
+            (None, Some(next)) => git.head_for_push(remote, max_age, next.goes_back).await?,
+            (None, None) => git.head(remote, max_age).await?,
         };
         (answer.values, answer.has_updater) = fields::read_target(target, &self.files(git, &answer.head).await?)?;
         match self.last.as_ref().filter(|last| last.values == answer.values) {
@@ -230,6 +248,7 @@ impl Exchange {
             message: pending.message.clone(),
             new_branch: (release.phase == Phase::Proposing).then(|| pending.branch.clone()),
             depends_on: self.depends_on.clone(),
+            is_urgent: release.goes_back,
         };
         if release.phase != Phase::Fencing {
             let files = self.files(git, &pending.parent).await?;

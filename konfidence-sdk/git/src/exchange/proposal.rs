@@ -31,6 +31,8 @@ pub(crate) struct Proposal {
     pub(crate) retry_at: Option<Timestamp>,
     /// In how many runs in a row the host has been busy with other merges.
     pub(super) busy_runs: u32,
+    /// Why the host has not taken a closed status, so that it may still allow the merge.
+    pub(crate) status_fault: Option<GitError>,
     /// What a person should know while it waits.
     pub(crate) remark: Option<String>,
 }
@@ -61,7 +63,7 @@ impl Proposal {
 
     pub(crate) fn new(request: PullRequest) -> Self {
         let (is_deleted, pushed, content, shown, may_lose_status, has_turn, remark) = Default::default();
-        let (described, retry_at, busy_runs) = Default::default();
+        let (described, retry_at, busy_runs, status_fault) = Default::default();
         Self {
             request,
             is_deleted,
@@ -73,6 +75,7 @@ impl Proposal {
             has_turn,
             retry_at,
             busy_runs,
+            status_fault,
             remark,
         }
     }
@@ -266,6 +269,7 @@ impl Exchange {
         if proposal.shown.as_ref() != Some(&status) || (proposal.may_lose_status && !status.is_open) {
             failure = git.show_status(remote, &proposal.request, &status).await.err();
             proposal.shown = failure.is_none().then(|| status.clone());
+            proposal.status_fault = failure.clone().filter(|_| !status.is_open);
         }
         if !status.is_open {
             failure = failure.or(git.cancel_auto_merge(remote, &proposal.request).await.err());

@@ -1,9 +1,11 @@
 //! What is read only for an app. At rest, all of it comes from caches (V36).
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::marks::apps::InGit;
+use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
 use konfidence_sdk_core::store::{Key, StoreError, Strict};
 use konfidence_types::VectorPromotion;
 
@@ -11,9 +13,12 @@ use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
 use super::{Read, View};
-use crate::grants::SharedGrants;
+use crate::exchange::Answer;
+use crate::grants::{Grants, SharedGrants};
 use crate::observe::Name;
 use crate::observe::apps::{self, Kubeconfigs, OWN_CLUSTER, clusters_of};
+use crate::polls::{self, Polls};
+use crate::record::{Phase, Release, Timers};
 use crate::{GitReleases, Memory};
 
 pub(crate) struct App {
@@ -24,13 +29,17 @@ pub(crate) struct App {
     pub(crate) lost: Vec<String>,
     pub(crate) is_connecting: bool,
     pub(crate) kubeconfigs: Kubeconfigs,
-    pub(crate) grants: Arc<SharedGrants>,
+    /// A hash of what the clusters show, if the app is settled.
+    pub(crate) sighting: Option<u64>,
+    pub(crate) grants: Arc<Grants>,
+    pub(crate) shared_grants: Arc<SharedGrants>,
+    pub(crate) polls: Arc<Polls>,
     pub(crate) interval: SignedDuration,
 }
 
 impl App {
     /// Returns what is known before any cluster is read.
-    pub(super) fn new(domain: &GitReleases, view: &View) -> Self {
+    pub(super) fn new(domain: &GitReleases, view: &View, grants: Arc<Grants>) -> Self {
         let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
         Self {
             in_git: InGit::of(&*view.stage),
@@ -38,15 +47,51 @@ impl App {
             lost: Vec::new(),
             is_connecting: false,
             kubeconfigs: Kubeconfigs::new(),
-            grants: domain.grants.clone(),
+            sighting: None,
+            grants,
+            shared_grants: domain.grants.clone(),
+            polls: domain.polls.clone(),
             interval: domain.interval,
         }
     }
+}
 
-    /// Returns the start of the next round after `time`. All apps poll at these times, so that they share one fetch.
-    pub(crate) fn next_round(&self, time: Timestamp) -> Timestamp {
-        let length = self.interval.as_secs();
-        Timestamp::from_second((time.as_second() / length + 1) * length).unwrap_or(Timestamp::MAX)
+/// Returns the start of the next round of polls after `time`. All apps poll at these times, so that they share one fetch.
+pub(crate) fn next_round(interval: SignedDuration, time: Timestamp) -> Timestamp {
+    let length = interval.as_secs();
+    Timestamp::from_second((time.as_second() / length + 1) * length).unwrap_or(Timestamp::MAX)
+}
+
+/// Returns how old the head of that fetch may be.
+pub(crate) fn shared_head_age(interval: SignedDuration) -> Duration {
+    (interval * 3 / 4).unsigned_abs()
+}
+
+impl View {
+    /// Returns whether git has the active vector, nothing else is on its way, and no timer runs.
+    fn is_settled(&self) -> bool {
+        let record = &self.record;
+        let runs = |release: &Release| {
+            let Timers { trouble_since, working_since, .. } = release.timers;
+            release.id == self.wanted.id && release.phase == Phase::Running && trouble_since.or(working_since).is_none()
+        };
+        record.committed.as_ref().is_some_and(runs)
+            && self.is_active(&self.wanted.id)
+            && record.pending.is_none()
+            && record.edit.is_none()
+            && record.leftovers.is_empty()
+            && !self.stage.value(&UNPROVEN).is_some_and(|vectors| vectors.contains(&self.wanted.vector))
+    }
+
+    /// Returns git's last answer if this is an app at rest, for which its namespace's poll looks out (V88).
+    pub(crate) fn answer_at_rest(&self) -> Option<&Answer> {
+        self.app.as_ref()?.sighting?;
+        let (exchange, attempt) = self.exchange.as_ref()?;
+        let answer = attempt.result.as_ref()?.as_deref().ok()?;
+        let has_one_branch = exchange.sides.as_ref().is_none_or(|sides| sides.source.remote == sides.target.remote);
+        let is_whole = answer.leftovers.is_some() && !answer.readings.has_fault();
+        let is_present = exchange.sides == self.source.sides && self.remote.as_ref() == Ok(&exchange.question.remote);
+        (is_whole && is_present && (has_one_branch || !answer.compares_configuration())).then_some(answer)
     }
 }
 
@@ -63,7 +108,12 @@ pub(super) fn complete(
     is_granted: &(dyn Fn(&str) -> bool + Sync),
 ) {
     let name = view.stage.name_any();
+    let since = view.exchange.as_ref().map_or(Timestamp::MIN, |(exchange, _)| exchange.now);
     let sighting = apps::observe(domain.clusters.as_deref(), &kubeconfigs, &name, &view.target, is_granted);
+    // The trouble of a pod ends with time, and not with a change.
+    let mut workloads = sighting.observed.iter().flat_map(|object| &object.workloads);
+    let is_calm = sighting.lost.is_empty() && !sighting.is_connecting && !workloads.any(|it| it.is_unhealthy(since));
+    let fingerprint = (is_calm && view.is_settled()).then(|| polls::fingerprint(&sighting));
     view.observed = sighting.observed;
     for object in &mut view.observed {
         let rival =
@@ -74,6 +124,7 @@ pub(super) fn complete(
         app.lost = sighting.lost;
         app.is_connecting = sighting.is_connecting;
         app.kubeconfigs = kubeconfigs;
+        app.sighting = fingerprint;
     }
 }
 

@@ -28,7 +28,7 @@ use crate::grants::Grants;
 use crate::observe::read::Observer;
 use crate::observe::{Name, Observed};
 use crate::record::Record;
-use crate::versions::{Contents, ReadVector};
+use crate::versions::{Contents, ReadVector, versions_in_name};
 use crate::{GitReleases, GitStore, Memory, Remote, access, evidence};
 
 pub(crate) type Read<'a> = Reader<'a, dyn GitStore>;
@@ -42,7 +42,13 @@ pub(crate) fn stage_of(id: Option<&str>) -> Vec<String> {
 }
 
 /// What was read. It is empty for a Stage that is not released through git.
-pub struct Snapshot(pub(crate) Option<Box<View>>);
+pub struct Snapshot(pub(crate) Option<Subject>);
+
+/// What a key stands for.
+pub(crate) enum Subject {
+    Stage(Box<View>),
+    Poll(Box<crate::polls::PollView>),
+}
 
 /// A vector on a Stage.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,8 +60,8 @@ pub(crate) struct StageVector {
 /// Another Landscape of the project.
 pub(crate) struct Sibling {
     pub(crate) name: String,
-    namespace: String,
-    deployment_target: Option<Arc<DeploymentTarget>>,
+    pub(crate) namespace: String,
+    pub(crate) deployment_target: Option<Arc<DeploymentTarget>>,
     pub(crate) target: Option<GitTarget>,
     pub(crate) stage: Option<Arc<DeliveredStage>>,
 }
@@ -204,7 +210,7 @@ pub(crate) async fn load(
     if stage.spec.vector.is_empty() && target.app.is_none() {
         return Ok(None);
     }
-    let (record, record_fault) = match Record::parse(&deployment_target) {
+    let (mut record, record_fault) = match Record::parse(&deployment_target) {
         Ok(record) => (record, None),
         Err(why) => (Record::default(), Some(why.to_string())),
     };
@@ -212,11 +218,20 @@ pub(crate) async fn load(
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
     let generation =
         wanted_generation(&*stage, &stage.spec.vector, active.map(|active| (&*active.vector, active.stage_generation)));
-    let is_about_to_push = record.pending.as_ref().is_some_and(|pending| pending.number.is_none());
-    let grants = if target.app.is_some() && !is_about_to_push {
-        domain.grants.get(domain, read, key.namespace(), &target).await?
-    } else {
+    // These need no write of the record, because the name of the vector has them.
+    record.versions.extend(versions_in_name(&stage.spec.vector).map(|versions| (stage.spec.vector.clone(), versions)));
+    let exchange = memory.exchange.as_ref().map(|(exchange, job)| (exchange.clone(), job.attempt()));
+    let is_pushed = |(exchange, attempt): &(Exchange, JobAttempt<Arc<Answer>, Fault>)| {
+        exchange.question.pending == record.pending && matches!(&attempt.result, Some(Ok(answer)) if answer.is_pushed)
+    };
+    let is_about_to_push = record.pending.as_ref().is_some_and(|pending| pending.number.is_none())
+        && exchange.as_ref().is_none_or(|last| !last.1.is_running() && !is_pushed(last));
+    let grants = if target.app.is_none() {
         Arc::new(Grants::read(domain, read, key.namespace()).await?)
+    } else if is_about_to_push {
+        domain.grants.read_after(domain, read, key.namespace(), memory.round_began).await?
+    } else {
+        domain.grants.get(domain, read, key.namespace(), &target).await?
     };
     let access = if target.app.is_none()
         && read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1
@@ -242,7 +257,7 @@ pub(crate) async fn load(
         promotion: None,
         template: None,
         source_vector: None,
-        exchange: memory.exchange.as_ref().map(|(exchange, job)| (exchange.clone(), job.attempt())),
+        exchange,
         reading: memory.reading.as_ref().map(|(reading, job)| (reading.clone(), job.attempt())),
         remote: opened.clone().map(|(remote, _)| remote),
         siblings: siblings(read, &grants, target.app.as_ref().map(|_| key.name())).await?,
@@ -256,7 +271,7 @@ pub(crate) async fn load(
         deployment_target,
         target,
     });
-    view.app = view.target.app.is_some().then(|| apps::App::new(domain, &view));
+    view.app = view.target.app.is_some().then(|| apps::App::new(domain, &view, grants.clone()));
     let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(view)) };
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
     if view.target.app.is_some() {

@@ -16,7 +16,7 @@ pub(crate) const OWN_CLUSTER: &str = "in-cluster";
 /// The kubeconfig of each other cluster that an admin has granted to a project.
 pub(crate) type Kubeconfigs = BTreeMap<String, String>;
 
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Sighting {
     pub(crate) observed: Vec<Observed>,
     /// A sentence about each cluster that cannot be read.
@@ -60,6 +60,12 @@ pub(crate) fn cache_of(
         )
     })?;
     Ok(clusters.watch(kubeconfig))
+}
+
+/// Returns a number above zero that changes with each change in a cluster of `target`.
+pub(crate) fn revision(clusters: Option<&dyn Clusters>, kubeconfigs: &Kubeconfigs, target: &GitTarget) -> u64 {
+    let caches = clusters_of(target).into_iter().filter_map(|cluster| cache_of(clusters, kubeconfigs, cluster).ok());
+    caches.map(|cache| cache.revision()).fold(1, u64::wrapping_add)
 }
 
 /// Returns whether `image` is that of a field. One that names none may have the name of its component or its app.

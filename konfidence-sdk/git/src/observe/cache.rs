@@ -1,6 +1,7 @@
 //! The appliers, workloads and pods of one cluster, which all its apps share (V36).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kube::core::ApiResource;
@@ -12,6 +13,9 @@ use super::{Kind, Name, Observed, Sight, flux, items, text};
 
 /// The owner of a Helm hook, which may belong to any HelmRelease.
 const ANY_OWNER: &str = "*";
+
+/// The last revision of any cache, so that one which replaces another never repeats a revision.
+static REVISION: AtomicU64 = AtomicU64::new(0);
 
 /// What is known about one cluster. An implementation of [`Clusters`](crate::Clusters) fills it. Clones share it.
 ///
@@ -27,6 +31,7 @@ struct State {
     answered: BTreeMap<String, bool>,
     is_complete: bool,
     loss: Option<String>,
+    revision: u64,
     /// The objects that many apps share, until the next change.
     shared: BTreeMap<String, Arc<Observed>>,
 }
@@ -90,12 +95,17 @@ impl ClusterCache {
 
     /// Forgets everything until all kinds are answered again. `why` is a predicate such as "does not answer", with the remedy.
     pub fn lose(&self, why: impl Into<String>) {
-        *self.lock() = State { loss: Some(why.into()), ..State::default() };
+        let mut state = self.change();
+        *state = State { loss: Some(why.into()), revision: state.revision, ..State::default() };
     }
 
     /// Returns whether the cluster has neither answered nor failed to yet.
     pub fn is_connecting(&self) -> bool {
         self.lock().blindness() == Some(Blind::Connecting)
+    }
+
+    pub(crate) fn revision(&self) -> u64 {
+        self.lock().revision
     }
 
     /// Returns each Application, Kustomization and HelmRelease that may be listed.
@@ -144,6 +154,7 @@ impl ClusterCache {
     fn change(&self) -> MutexGuard<'_, State> {
         let mut state = self.lock();
         state.shared.clear();
+        state.revision = REVISION.fetch_add(1, Ordering::Relaxed) + 1;
         state
     }
 }

@@ -81,6 +81,19 @@ pub struct Commit {
     pub new_branch: Option<String>,
     /// Further files on which its decision rests. It must not be pushed on top of a commit that changes one of them.
     pub depends_on: Vec<String>,
+    /// Whether it is a revert or a rollback, which should not wait for releases.
+    pub is_urgent: bool,
+}
+
+impl Commit {
+    /// Returns whether it may be pushed on top of `earlier`, in the same push.
+    ///
+    /// An empty commit is meant to make other pushes fail, so it goes alone.
+    pub fn can_follow(&self, earlier: &Self) -> bool {
+        [earlier, self].iter().all(|commit| commit.new_branch.is_none() && !commit.files.is_empty())
+            && earlier.parent == self.parent
+            && self.files.keys().chain(&self.depends_on).all(|file| !earlier.files.contains_key(file))
+    }
 }
 
 /// A commit in the history of a branch.
@@ -167,6 +180,14 @@ pub trait Git: Send + Sync + 'static {
     /// Returns the id of the branch's head, as it was at most `max_age` before this call, and after any push that has ended.
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError>;
 
+    /// Does the same for a caller that will probably push a commit on top of that head. The default calls [`head`](Self::head).
+    ///
+    /// An implementation may delay callers, so that their commits get the same parent and share a push. `is_urgent` is that of
+    /// the [`Commit`].
+    async fn head_for_push(&self, remote: &Remote, max_age: Duration, _is_urgent: bool) -> Result<String, GitError> {
+        self.head(remote, max_age).await
+    }
+
     /// Returns those of `paths` that `commit` has. A folder has its entries' names as lines, and a link is refused.
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError>;
 
@@ -177,7 +198,7 @@ pub trait Git: Send + Sync + 'static {
 
     /// Pushes a commit, and returns its id. Returns `None` if its parent is not the head, or if its new branch exists.
     ///
-    /// Commits of different files on the same parent may be pushed together, one on top of the other.
+    /// Commits on the same parent may be pushed together, if each [can follow](Commit::can_follow) those before it.
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError>;
 
     /// Returns an error if the host would refuse a push with these credentials. It changes nothing, and the default checks nothing.

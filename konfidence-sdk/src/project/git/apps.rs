@@ -124,11 +124,18 @@ impl Entry<'_> {
             .filter(|config| config.labels().contains_key(AUTO_JOIN))
             .map(|config| config.name_any())
             .collect();
+        let mut existing = BTreeSet::new();
+        for namespace in stages.iter().map(|stage| stage.key.namespace()).collect::<BTreeSet<_>>() {
+            let listed = self.store.list_live(&Query::<Stage>::within(namespace)).await?.items;
+            existing.extend(listed.iter().map(|stage| Key::of(&**stage)));
+        }
         let applying = stream::iter(stages).map(async |stage| {
             if joined.contains(&flow_of(stage.key.name(), &stage.landscape)) {
                 Box::pin(self.update_joined(stage)).await?;
             }
-            for object in &stage.objects {
+            // An apply would remove the vector and the records of a Stage that was restored with `kubectl apply --server-side`.
+            let is_new = !existing.contains(&stage.key);
+            for object in stage.objects.iter().filter(|object| is_new || object["kind"] != "Stage") {
                 host.apply(object).await?;
             }
             Ok::<_, PushesError>(())

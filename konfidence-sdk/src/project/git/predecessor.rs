@@ -14,6 +14,7 @@ use crate::store::Query;
 /// What was found of other installations.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct Predecessor {
     /// Whether the project is new to this cluster, although Konfidence has committed to its files.
     pub is_rebuilt: bool,

@@ -114,6 +114,10 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
             )
         }));
         summary.push(format!(
+            "if the chart's values give this project its roles, first run `konfidence install --set projects.{project}=null`, \
+             because an upgrade fails while they name a namespace that is gone"
+        ));
+        summary.push(format!(
             "teardown does not change git or your workloads, and keeps the namespace {project} with the release \
              history and any objects that you created there"
         ));

@@ -2,19 +2,21 @@
 //!
 //! For a project that is released through git, [`Project::versions`] returns the table that `konfidence status` and the
 //! web console show. [`Project::candidates`] lists the versions of one app that wait for promotion to one stage, and
-//! [`Project::approve_version`] approves one of these candidates. [`Versions`] compares the component versions of any
+//! [`Project::approve_version`] approves one of these candidates. [`Project::review_stage`] and
+//! [`Project::approve_stage`] do the same for all apps of a stage. [`Versions`] compares the component versions of any
 //! two vectors.
 
 mod candidates;
 mod cells;
+mod code;
 mod decisions;
 mod listing;
 mod notes;
 mod rollbacks;
 mod spread;
+mod stage_review;
 mod table;
-
-use std::sync::Arc;
+mod whole_stage;
 
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk_core::internal::marks::Abort;
@@ -27,7 +29,9 @@ use kube::ResourceExt;
 
 pub use self::cells::{Cell, Next, State};
 pub use self::notes::Note;
+pub use self::stage_review::{LeftOut, StageReview};
 pub use self::table::{Row, VersionTable};
+pub use self::whole_stage::{AppApproval, StageApproval};
 use super::entry::Entry;
 use super::{Project, ProjectError, ReleaseStore};
 pub use crate::git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
@@ -90,9 +94,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Store`] if a read fails. Stages that the user has no permission to read are left out of the
     /// table.
     pub async fn versions(&self) -> Result<Option<VersionTable>, ProjectError> {
-        let mut entry = self.entry(false);
-        entry.store = Arc::new(listing::Listing::over(self.store.clone()));
-        Ok(Box::pin(entry.versions()).await?)
+        Ok(Box::pin(self.listing_entry().versions()).await?)
     }
 
     /// Returns a review of each unfinished promotion of `app` to the Landscape `stage`, newest first.
@@ -127,7 +129,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 }
 
 impl Entry<'_> {
-    async fn versions(self) -> Result<Option<VersionTable>, StoreError> {
+    async fn versions(&self) -> Result<Option<VersionTable>, StoreError> {
         let stages = self.policies().stages(self.project).await?;
         let stages: Vec<_> =
             stages.into_iter().map(|(name, stage)| LandscapeStage::new(&name.landscape, stage)).collect();

@@ -21,6 +21,7 @@ const REMEMBERED: SignedDuration = SignedDuration::from_hours(24);
 
 /// How far a rollback through git has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum RollbackState {
     /// It waits for an approval, a gate or its commit.
     Waiting,
@@ -85,8 +86,8 @@ pub(super) fn note(
 ) -> Option<(State, String)> {
     let (name, to, present) = (promotion.name_any(), &promotion.spec.vector, in_git(stage)?);
     let author = promotion.value(&REQUESTED_BY).unwrap_or("a policy".into());
-    let state = RollbackState::of(promotion, stage)?;
-    if let RollbackState::Ended(why) = state {
+    let progress = RollbackState::of(promotion, stage)?;
+    if let RollbackState::Ended(why) = progress {
         let text = format!("the rollback to {to} that {author} has asked for has ended without effect");
         // The Stage's own conditions have the reason of an abort.
         let text = if Abort::of(stage, to).is_some() {
@@ -103,14 +104,14 @@ pub(super) fn note(
         "{author} has asked for a rollback to {to}, but nothing has been rolled back yet, so {present} still runs"
     )];
     // The table has the approval with its decision.
-    parts.extend(way_on(promotion, &Vec::from_iter(gates.iter().filter(|gate| gate.votes.is_none()).cloned())));
-    let waits_for = match state {
+    parts.extend(way_on(promotion, &gates.iter().filter(|gate| gate.votes.is_none()).cloned().collect::<Vec<_>>()));
+    let waits_for = match progress {
         _ if gates.iter().any(|gate| !gate.passes() && gate.votes.is_none()) => State::WaitsForGates,
         RollbackState::Proposed(_) => State::WaitsForMerge,
         _ if Phase::of_promotion(promotion) == Phase::Waiting => State::WaitsForApproval,
         _ => State::Deploying,
     };
-    (state != RollbackState::Committed).then(|| (waits_for, parts.join("; ")))
+    (progress != RollbackState::Committed).then(|| (waits_for, parts.join("; ")))
 }
 
 /// Returns whether a rollback that has ended was asked for lately, was not rejected, and has never reached git.

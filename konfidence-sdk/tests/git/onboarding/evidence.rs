@@ -15,7 +15,9 @@ fn v80_a_new_repository_needs_a_person_once() {
 }
 
 fn with_new_repository(team: &Team<'_>, prod: &str) {
-    ["cart/dev", "cart/prod"].into_iter().for_each(|folder| team.commit(folder, "tag: v1\nrepository: old/cart"));
+    for folder in ["cart/dev", "cart/prod"] {
+        team.commit(folder, "tag: v1\nrepository: old/cart");
+    }
     team.set_up(prod, |_| ());
     team.change("cart/dev", "tag: v2\nrepository: new/cart");
     has(&team.status(), "v1 → v2 waits for approval");
@@ -74,7 +76,9 @@ fn v79_a_parent_holds_a_chart_until_an_approval_or_a_set_up() {
         let release = |version: &str| team.change("web/dev", &set_with("dev", version));
         let in_prod =
             |version: &str| assert_eq!(team.values("web/prod"), set_with("prod", version), "{}", team.status());
-        ["dev", "prod"].into_iter().for_each(|stage| team.commit(&format!("web/{stage}"), &set_with(stage, "1.0.0")));
+        for stage in ["dev", "prod"] {
+            team.commit(&format!("web/{stage}"), &set_with(stage, "1.0.0"));
+        }
         team.others.set(|team| parents(team, false));
         set_up();
         release("1.1.0");

@@ -90,6 +90,18 @@ fn v82_v84_a_lost_rollback_stays_open_until_it_is_replaced() {
     });
 }
 
+#[test]
+fn p18_a_rejection_outlasts_the_adoption_of_a_commit() {
+    story(|team| {
+        team.set_up("", |_| ());
+        team.change("cart/dev", "tag: v3");
+        let candidate = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+        ready(team.project.reject(&candidate.promotion, &Request::by("anna").comment("not this one"))).unwrap();
+        team.change("cart/prod", "tag: v2");
+        assert_eq!(ready(team.project.candidates("cart", "prod")).unwrap(), [], "{}", team.status());
+    });
+}
+
 /// Opens a pull request for prod, as another installation has.
 fn propose(team: &Team<'_>, branch: &str, folder: &str, message: &str) {
     let mut commit = konfidence_sdk::git::Commit::default();

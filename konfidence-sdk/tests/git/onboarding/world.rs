@@ -171,7 +171,9 @@ impl Team<'_> {
     }
 
     pub(super) fn sync(&self) {
-        self.others.get()(self).into_iter().for_each(|application| self.cluster.0.put("Application", application));
+        for application in self.others.get()(self) {
+            self.cluster.0.put("Application", application);
+        }
         for (name, folder) in &*self.applications.borrow() {
             let values = self.values(folder);
             let image =

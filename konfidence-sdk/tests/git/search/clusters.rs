@@ -80,6 +80,7 @@ impl Caches {
                 application["metadata"]["name"] = stage.as_str().into();
             }
             objects.push(("Application", application));
+            objects.extend(facts.neighbour.get(stage).into_iter().flat_map(|version| neighbour(version, head)));
             for (kind, object) in objects {
                 if facts.settings.has_components { replace(store, kind, object) } else { cache.put(kind, object) }
             }
@@ -96,6 +97,15 @@ fn replace(store: &MemoryStore, kind: &str, object: Value) {
     let [namespace, name] = ["namespace", "name"].map(|key| object["metadata"][key].as_str().unwrap());
     _ = collection.delete(namespace, name, &Precondition { uid: None, resource_version: None }, None);
     collection.create(object, Scope::Whole).unwrap();
+}
+
+/// Returns the objects of the app `web`, which runs `version`.
+fn neighbour(version: &str, head: &str) -> Vec<(&'static str, Value)> {
+    let cluster = Cluster { version: version.into(), revision: head.into(), ..Cluster::default() };
+    let mut objects = workload(&cluster, "shop", true);
+    objects.push(("Application", application(&cluster, "shop", head, "Succeeded", true)));
+    let renamed = |object: Value| serde_json::from_str(&object.to_string().replace("cart", "web")).unwrap();
+    objects.into_iter().map(|(kind, object)| (kind, renamed(object))).collect()
 }
 
 /// Returns the Deployment and its pod, each with its kind.

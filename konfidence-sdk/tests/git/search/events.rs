@@ -145,7 +145,7 @@ impl Event {
             }
             RevertDev => has_changed("dev"),
             RevertStaging => has_changed("staging"),
-            RevertProd => has_changed("prod"),
+            RevertProd | BreakPrevious => has_changed("prod"),
             RevertDevToOldVersion => facts.present("dev").version != OLD_VERSION,
             RollBack | RollBackAsApprover | MergeAndRollBack => has_changed("prod") && can_set_up,
             RollBackDev => has_changed("dev") && can_set_up,
@@ -155,7 +155,6 @@ impl Event {
             MarkReady => !host.drafts.is_empty(),
             Override => facts.is_frozen("prod", "") && can_set_up,
             CrashProd => facts.run("prod", &facts.clusters["prod"].version).crashes_since.is_none(),
-            BreakPrevious => has_changed("prod"),
             ForcePush => host.before_last_change.is_some() && facts.log.last().is_some_and(|it| has_changed(&it.stage)),
             RevertDevToProd => facts.present("dev").version != facts.present("prod").version,
             ReleaseMixed => !facts.present("dev").version.ends_with("+1.0.0"),
@@ -271,7 +270,7 @@ impl Running<'_> {
         if !event.is_possible(&world.facts(), &world.host.state()) {
             return Ok(false);
         }
-        let now = Some(world.facts().next_moment());
+        let now = world.facts().next_moment();
         let frozen_stage = world.facts().freeze.clone().map(|(stage, _)| stage);
         let running = |stage: &str| world.facts().clusters[stage].version.clone();
         let mut has_happened = true;
@@ -284,7 +283,7 @@ impl Running<'_> {
             CrashStaging => world.crash("staging", &running("staging")),
             CrashProd => world.crash("prod", &running("prod")),
             BreakPrevious => world.crash("prod", &world.previous("prod")),
-            LoseStaging => world.facts().cluster("staging").lost_since = now,
+            LoseStaging => world.facts().cluster("staging").lost_since = Some(now),
             ScaleDevToZero => world.facts().cluster("dev").is_scaled_to_zero = true,
             SlowStaging => world.facts().cluster("staging").is_slow = true,
             SlowProd => world.facts().cluster("prod").is_slow = true,
@@ -330,7 +329,9 @@ impl Running<'_> {
             Freeze => frozen_stage.iter().for_each(|stage| world.set_freeze(stage, true)),
             Open => {
                 world.host.state().awaits_ci = false;
-                frozen_stage.iter().for_each(|stage| world.set_freeze(stage, false));
+                if let Some(stage) = &frozen_stage {
+                    world.set_freeze(stage, false);
+                }
             }
             LoseAnswer => world.host.state().loses_next_answer = true,
             Pause => world.facts().is_paused = true,
@@ -340,7 +341,7 @@ impl Running<'_> {
             AddStage => self.change_settings(|it| it.stages.insert(it.stages.len() - 1, "qa".into()))?,
             PruneStaging => self.change_settings(|settings| settings.stages.retain(|stage| stage != "staging"))?,
             AddImage => {
-                world.facts().fields_changed_at = now.unwrap();
+                world.facts().fields_changed_at = now;
                 self.change_settings(|settings| settings.images = Images::Two)?;
             }
         }

@@ -50,6 +50,7 @@ pub(super) enum Images {
 /// What `konfidence.yaml` says.
 #[derive(Clone, Debug, Default, Hash, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent settings")]
 pub(super) struct Settings {
     /// The stages, each after its source.
     pub(super) stages: Vec<String>,
@@ -62,6 +63,8 @@ pub(super) struct Settings {
     pub(super) images: Images,
     /// Whether the project has `components` instead of `apps`.
     pub(super) has_components: bool,
+    /// Whether the project has a second app, `web`, whose versions always run.
+    pub(super) has_neighbour: bool,
 }
 
 impl Settings {
@@ -172,6 +175,9 @@ pub(super) struct Facts {
     /// The versions that a person has rejected or rolled back.
     pub(super) refused: BTreeSet<String>,
     pub(super) is_paused: bool,
+    /// The version of `web` that each stage runs.
+    #[serde(default)]
+    pub(super) neighbour: BTreeMap<String, String>,
 }
 
 impl Facts {

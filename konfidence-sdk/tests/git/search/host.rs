@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::facts::Writer;
 use super::ready;
 use super::setup::STAGES;
+use super::steps::Steps;
 use crate::host::{URL, remote};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -90,6 +91,7 @@ pub(super) struct Host {
     state: Mutex<State>,
     /// `MemoryGit` only adds commits to a branch, so the main branch is the last of these. Each has its merge and second parent.
     forks: Mutex<Vec<Option<(String, String)>>>,
+    pub(super) steps: Steps,
 }
 
 /// Returns the stage and the version that a commit sets.
@@ -185,6 +187,30 @@ impl Host {
         self.commit(&format!("{stage}/cart.yaml"), &format!("tag: {}\n", version.replace('+', "\nworker: ")), writer);
     }
 
+    pub(super) fn versions_of_neighbour(&self) -> BTreeMap<String, String> {
+        let file = |stage| self.git.file(&self.main_branch().branch, &format!("{stage}/web.yaml"));
+        let version = |stage: &str| Some((stage.into(), file(stage.to_owned())?.trim().strip_prefix("tag: ")?.into()));
+        STAGES.into_iter().filter_map(version).collect()
+    }
+
+    /// Takes a commit at once.
+    pub(super) fn receive(&self, commit: &Commit) -> Result<Option<String>, GitError> {
+        self.answer()?;
+        let Commit { parent, files, author, message, new_branch: branch, .. } = commit.clone();
+        let change = change_in(&files);
+        let Some(id) = self.perform(Operation::Commit { parent, branch, files, author, message }) else {
+            return Ok(None);
+        };
+        let mut state = self.state();
+        if commit.new_branch.is_some() {
+            state.proposed.extend(change.map(|change| (id.clone(), change)));
+            return Ok(Some(id));
+        }
+        state.unjudged.extend(change.map(|(stage, version)| (stage, version, Writer::Konfidence)));
+        state.is_down = std::mem::take(&mut state.loses_next_answer);
+        if state.is_down { Err(GitError::Unavailable("no answer".into())) } else { Ok(Some(id)) }
+    }
+
     /// Commits a file to a person's branch, opens its pull request unless it has one, and returns that.
     pub(super) fn propose(&self, branch: &str, path: &str, text: &str) -> PullRequest {
         let request = || ready(self.git.pull_request(&remote(), branch, None)).unwrap();
@@ -248,10 +274,14 @@ impl Host {
 #[async_trait::async_trait]
 impl Git for Host {
     async fn head(&self, _: &Remote, max_age: Duration) -> Result<String, GitError> {
-        self.answer()?.head(&self.main_branch(), max_age).await
+        self.steps.next().await;
+        let head = self.answer()?.head(&self.main_branch(), max_age).await;
+        self.steps.next().await;
+        head
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        self.steps.next().await;
         self.answer()?.read(remote, commit, paths).await
     }
 
@@ -280,20 +310,10 @@ impl Git for Host {
     }
 
     async fn push(&self, _: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
-        self.answer()?;
-        let Commit { parent, files, author, message, new_branch: branch, .. } = commit.clone();
-        let change = change_in(&files);
-        let Some(id) = self.perform(Operation::Commit { parent, branch, files, author, message }) else {
-            return Ok(None);
-        };
-        let mut state = self.state();
-        if commit.new_branch.is_some() {
-            state.proposed.extend(change.map(|change| (id.clone(), change)));
-            return Ok(Some(id));
+        match self.steps.queue(commit) {
+            Some(result) => result.await.unwrap(),
+            None => self.receive(commit),
         }
-        state.unjudged.extend(change.map(|(stage, version)| (stage, version, Writer::Konfidence)));
-        state.is_down = std::mem::take(&mut state.loses_next_answer);
-        if state.is_down { Err(GitError::Unavailable("no answer".into())) } else { Ok(Some(id)) }
     }
 
     async fn pull_request(

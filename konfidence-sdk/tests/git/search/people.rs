@@ -97,7 +97,9 @@ impl World {
         let mut facts = self.facts();
         facts.refused.insert(version);
         let rollback = facts.rollbacks.get_mut("prod").filter(|it| is_rejected && it.promotion == review.promotion);
-        rollback.into_iter().for_each(|rollback| rollback.outcome = Outcome::Cancelled);
+        if let Some(rollback) = rollback {
+            rollback.outcome = Outcome::Cancelled;
+        }
         is_rejected
     }
 

@@ -36,7 +36,11 @@ fn file(settings: &Settings) -> String {
     let field =
         |path, image| format!("{{file: '{{stage}}/{{app}}.yaml', path: {path}, image: registry.example/{image}}}");
     let second = if settings.images == Images::Two { field("worker", "worker") } else { String::new() };
-    let apps = format!("[{{fields: [{}, {second}], argocd: argocd/cart}}]", field("tag", "cart"));
+    let apps = if settings.has_neighbour {
+        "[{fields: [{file: '{stage}/{app}.yaml', path: tag}], argocd: 'argocd/{app}'}]".into()
+    } else {
+        format!("[{{fields: [{}, {second}], argocd: argocd/cart}}]", field("tag", "cart"))
+    };
     format!(
         "project: shop\ngit: {{url: '{URL}', gateAllPullRequests: true}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}",
         stages.collect::<String>()
@@ -52,7 +56,7 @@ fn with_components(settings: &Settings) -> Vec<Value> {
     let namespace = |metadata: Value| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
     let observed = STAGES.iter().flat_map(|stage| [format!("Application/argocd/{stage}"), format!("Pod/{stage}/*")]);
     let paths = STAGES.map(|stage| format!("{stage}/"));
-    let access = json!([{"url": URL, "branch": "main", "paths": paths, "observe": Vec::from_iter(observed)}]);
+    let access = json!([{"url": URL, "branch": "main", "paths": paths, "observe": observed.collect::<Vec<_>>()}]);
     let mut objects = vec![
         namespace(json!({"name": "shop", "annotations": {"konfidence.cloud/git-access": access.to_string()}})),
         object("VectorTemplate", "shop", "git", json!({"uploadTarget": "git//versions", "components": []})),
@@ -136,7 +140,9 @@ impl Running<'_> {
     pub(super) fn set_up(&self, settings: Settings) -> Result<Vec<String>, String> {
         let world = self.world;
         if settings.has_components {
-            with_components(&settings).iter().for_each(|object| world.apply(object));
+            for object in &with_components(&settings) {
+                world.apply(object);
+            }
             world.facts().settings = settings;
             return Ok(Vec::new());
         }

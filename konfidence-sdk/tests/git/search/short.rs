@@ -168,6 +168,18 @@ fn v43_a_code_from_before_a_revert_approves_nothing() {
 }
 
 #[test]
+fn v90_a_code_covers_no_failed_version_and_no_rollback() {
+    for (start, event, in_prod, reasons) in [
+        ("prod waits for an approval", CrashStaging, "1.0.0", &["this version has failed, or was rolled back"][..]),
+        ("a rollback lacks a vote", Release, "1.1.0", &["it is a rollback", "a rollback of this app is waiting"]),
+    ] {
+        let review = ready(story(start, &[event], in_prod, "").project().review_stage("prod", &[])).unwrap();
+        let found: Vec<_> = review.left_out.iter().map(|left_out| &*left_out.reason).collect();
+        assert_eq!((&*review.code, &*found), ("", reasons), "{start}");
+    }
+}
+
+#[test]
 fn v41_a_broken_file_is_no_failure_of_a_version() {
     let world = story("prod waits for an approval", &[], "1.0.0", "waits for approval");
     world.host.commit("dev/cart.yaml", "{", Writer::Person);

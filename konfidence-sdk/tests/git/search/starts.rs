@@ -26,6 +26,8 @@ enum Shape {
     /// At the set-up dev has 1.1.0, and its log has no other version.
     DevAhead,
     Components,
+    /// With a second app, which a freeze leaves alone.
+    WithNeighbour,
 }
 
 /// A state from which the search starts.
@@ -177,6 +179,16 @@ pub(super) const WAY_BACK: [Start; 15] = [
     },
 ];
 
+pub(super) const TWO_APPS: Start = Start {
+    name: "two apps wait for an approval",
+    shape: Shape::WithNeighbour,
+    prod: APPROVAL,
+    policy: Some("prod"),
+    events: &[Release],
+    searched: &[Freeze, RevertDev, Hotfix],
+    ..PLAIN
+};
+
 impl Start {
     pub(super) fn named(name: &str) -> &'static Self {
         STARTS.iter().chain(&WAY_BACK).find(|start| start.name == name).unwrap()
@@ -196,6 +208,7 @@ impl Start {
                 _ => Images::One,
             },
             has_components: self.shape == Shape::Components,
+            has_neighbour: self.shape == Shape::WithNeighbour,
         }
     }
 
@@ -203,6 +216,9 @@ impl Start {
         let (world, settings) = (World::empty(), self.settings());
         let second_image = if settings.images == Images::One { "" } else { "+1.0.0" };
         for stage in STAGES {
+            if settings.has_neighbour {
+                world.host.commit(&format!("{stage}/web.yaml"), "tag: 1.0.0\n", Writer::Person);
+            }
             let is_ahead = stage == "dev" && self.shape == Shape::DevAhead;
             for version in if is_ahead { ["1.1.0"; 2] } else { [OLD_VERSION, "1.0.0"] } {
                 world.host.set_version(stage, &format!("{version}{second_image}"), Writer::Person);
@@ -240,10 +256,14 @@ fn spec_of(gate: Gate) -> Option<Value> {
 
 impl World {
     pub(super) fn set_gate(&self, stage: &str, policy: &str, gate: &Value) {
+        let mut target = json!({"landscape": stage});
+        if self.facts().settings.has_neighbour {
+            target["stages"] = json!(["cart"]);
+        }
         self.apply(&json!({
             "apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy",
             "metadata": {"namespace": "shop", "name": policy},
-            "spec": {"target": {"landscape": stage}, "gates": [gate]},
+            "spec": {"target": target, "gates": [gate]},
         }));
     }
 

@@ -202,6 +202,7 @@ impl Running<'_> {
         world.clock.advance(TICK);
         let head = world.host.main();
         clusters::sync(&mut world.facts(), &head);
+        world.facts().neighbour = world.host.versions_of_neighbour();
         world.caches.show(&world.facts(), &head, &world.store);
         self.reconcile()
     }

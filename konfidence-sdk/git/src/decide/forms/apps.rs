@@ -23,7 +23,7 @@ use crate::exchange::Answer;
 use crate::fault::Fault;
 use crate::glob::has_word;
 use crate::load::View;
-use crate::load::apps::App;
+use crate::load::apps::{App, next_round, shared_head_age};
 use crate::load::source::named_by;
 use crate::record::{Phase, Record, Release};
 use crate::{GitReleases, glob};
@@ -78,11 +78,11 @@ impl Form for App {
     }
 
     fn next_poll(&self, time: Timestamp, _: SignedDuration) -> Timestamp {
-        self.next_round(time)
+        next_round(self.interval, time)
     }
 
     fn shared_head_age(&self, _: SignedDuration, _: bool) -> Duration {
-        (self.interval * 3 / 4).unsigned_abs()
+        shared_head_age(self.interval)
     }
 
     fn needed_versions(&self, view: &View) -> Vec<Versions> {

@@ -69,6 +69,15 @@ fn v52_the_branch_decides_while_the_hosts_api_fails() {
 }
 
 #[test]
+fn v45_no_release_begins_with_versions_that_were_just_read() {
+    let mut view = view("v2");
+    let record = view.record.clone();
+    view.record.versions.remove(&view.wanted.vector);
+    let (record, _) = write(&view, record, None, &[], Some(&answer(&view, "v1")), NOW);
+    assert_eq!(record.pending, None);
+}
+
+#[test]
 fn v6_v8_a_release_begins_only_on_the_values_that_were_expected() {
     // The tag that git has, whether the stage has pull requests, the new pending release, the committed one, and whether git is edited.
     for (in_git, pull_request, pending, committed, is_edited) in [

@@ -2,8 +2,10 @@
 
 mod clusters;
 mod histories;
+mod polls;
 mod stories;
 mod versions;
+mod whole_stage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

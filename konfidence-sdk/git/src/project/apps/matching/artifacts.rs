@@ -116,7 +116,7 @@ fn generated(spec: &Value, aliases: &[String], name: &str, folders: &Folders) ->
         for copy in items(&wanted["copy"]) {
             match in_branch(&fill(&copy["from"])) {
                 Some(from) => {
-                    artifact.copies.extend(copied(&from, &fill(&copy["to"]), items(&copy["exclude"]), folders))
+                    artifact.copies.extend(copied(&from, &fill(&copy["to"]), items(&copy["exclude"]), folders));
                 }
                 None => artifact.has_other_files = true,
             }
