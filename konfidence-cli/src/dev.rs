@@ -211,6 +211,9 @@ impl Dev {
             let provided = pipeline::dev::manifests(&setup.flags.pipeline_settings(), registry, setup.simulate_argocd)?;
             manifest::apply(&embedded.client(), &provided).await?;
         }
+        if self.simulators.git {
+            crate::simulate::git::announce(embedded.client()).await?;
+        }
         manifest::apply(&embedded.client(), manifests).await?;
         if let Some(path) = &self.kubeconfig {
             kubeconfig::write(path, embedded.reached_at())?;

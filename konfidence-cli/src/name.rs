@@ -70,6 +70,11 @@ pub(crate) fn namespace(text: &str) -> Result<String, String> {
     check_namespace_name(text).map(|()| text.to_owned())
 }
 
+/// Accepts the name of a stage, or of a folder such as `prod_ring1` from which that is derived.
+pub(crate) fn stage_or_folder(text: &str) -> Result<String, String> {
+    namespace(&text.replace('_', "-")).map(|_| text.to_owned())
+}
+
 /// Accepts a text of the form of a vector.
 pub(crate) fn vector(text: &str) -> Result<String, String> {
     check_name(text).map(|()| text.to_owned())
@@ -87,7 +92,7 @@ pub(crate) fn vector_or_version(text: &str) -> Result<String, String> {
 #[cfg(feature = "full")]
 pub(crate) fn for_stage(option: &str) -> Result<(String, String), String> {
     let (stage, value) = option.split_once('=').ok_or("it has to begin with a stage, as in prod=…")?;
-    Ok((namespace(stage)?, text(value)?))
+    Ok((stage_or_folder(stage)?, text(value)?))
 }
 
 #[cfg(test)]

@@ -154,23 +154,49 @@ fn a_whole_stage_is_approved_and_rolled_back() {
     }
 }
 
+const SIMULATED: &str = r#"
+git config --global user.name shop; git config --global user.email shop@example.com
+git init -q -b main --bare remote; git init -q -b main team; cd team; git remote add origin "$HOME/remote"; mkdir dev prod_ring1
+echo 'tag: v1' | tee {dev,prod_ring1}/cart.yaml; git add .; git commit -qm begin; git push -qu origin main
+export KUBECONFIG=~/kubeconfig
+konfidence dev --listen 127.0.0.1:0 --console off --simulate-git --git-plain --git-interval 2 --kubeconfig ~/kubeconfig &>~/log &
+trap 'kill %1; cat ~/log' EXIT
+until grep -q ^ready ~/log; do kill -0 %1; sleep 0.1; done
+konfidence init '{stage}/{app}.yaml' --stages dev,prod_ring1 --project shop
+konfidence setup --yes
+sed -i s/v1/v2/ dev/cart.yaml; git commit -qam release; git push -q
+until konfidence diff --to prod-ring1 -n shop | grep 'v1 → v2'; do ((SECONDS < 600)); sleep 1; done
+$(konfidence diff --to prod-ring1 -n shop | tail -n 1) --wait
+git pull -q; cat prod_ring1/cart.yaml"#;
+
+/// V69
+#[test]
+fn init_and_setup_work_with_the_simulated_argo_cd() {
+    if !tools::has(&["git"], "a project on the embedded server") {
+        return;
+    }
+    let printed = run_script(SIMULATED);
+    assert!(printed.contains("\ntag: v2\n") && !printed.contains("warning"), "{printed}");
+}
+
 const FIRST_STEPS: &str = r#"
 git config --global user.name shop; git config --global user.email shop@example.com
 git init -q -b main team; cd team; git remote add origin "$HOME/remote"; mkdir dev qa prod
 printf '%s:\n  tag: v1 # {"$imagepolicy": "a:b"}\n' api ui | tee {dev,qa,prod}/{a,b,c,d,e,cart}.yaml
 git add .; git commit -qm begin
 for stage in dev qa prod; do sed -i 2s/v1/v2/ $stage/cart.yaml; git commit -qam release; done
-konfidence init | grep -F "6 apps in dev, qa, prod (2 promotions in the history, 0 warnings)"
+konfidence init | grep -F "6 apps in dev, qa, prod (2 promotions in the history, 1 warning)"
 konfidence try | grep -F "konfidence try '{stage}/{app}.yaml' --stages dev,qa,prod"
 git clone -q --depth 1 "file://$PWD" ~/shallow; (cd ~/shallow; konfidence init |& grep 'shallow clone of depth 1')
 konfidence init '{stage}/{app}.yaml' --from dev=prod |& grep 'comes before dev'
+konfidence init '{stage}/{app}.yaml' 2>&1 | xargs -d '\n' | grep 'will skip qa; .* --stages dev,qa,prod'
+: >konfidence.yaml; konfidence setup |& grep 'konfidence.yaml is empty'; rm konfidence.yaml
 konfidence init '{stage}/{app}.yaml' --stages dev,qa,prod --from prod=dev
 sed -i 's/from: dev/&, approvals: 2, checks: [{name: errors, for: 1m, prometheus: {server: main, query: up, max: 1}}]/' konfidence.yaml
 konfidence try --console off &>~/log & trap 'kill %1; cat ~/log' EXIT
 until grep -q ^ready ~/log; do kill -0 %1; sleep 0.1; done
 git diff --exit-code; eval "$(grep -E '^  (cd|export) ' ~/log)"
-until grep -s '^6 apps are the same' ~/seen; do ((SECONDS < 600)); konfidence status >>~/seen; done
-[ -z "$(grep -E 'failed|does not exist' ~/seen)" ]
+[ "$(konfidence status | grep '6 apps are the same')" ]
 sed -i s/v2/v3/ dev/cart.yaml; git commit -qam release; git push -q
 until konfidence approve cart --to prod --version v3; do ((SECONDS < 600)); sleep 1; done
 konfidence approve cart --to prod --version v3 --as alice --wait

@@ -195,7 +195,11 @@ impl Setup {
 
     async fn run_for_apps(&self, apps: &Apps) -> Result<(), Failure> {
         let cluster = git::apps::connect(&self.cluster, apps).await?;
-        let mut request = git::apps::setup::request(&cluster, apps);
+        let simulated = git::apps::setup::simulated(&cluster, apps).await?;
+        if let Some(apps) = simulated.as_ref().filter(|_| !self.dry_run) {
+            git::apps::setup::create_applications(&cluster, apps).await?;
+        }
+        let mut request = git::apps::setup::request(&cluster, simulated.as_ref().unwrap_or(apps));
         request.credentials = git::setup::given_credentials(self.registry.ca_files())?;
         request.allows_refresh = self.allow_refresh;
         request.hides_pods = self.no_pods;

@@ -21,7 +21,7 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Prints the changed lines of commits, whatever the user's settings are. Large files count as binary.
 const LOG: &str = "-c core.quotePath=false -c core.bigFileThreshold=256k -c log.diffMerges=first-parent log --first-parent -m \
-                   --format=%H --patch --unified=0 --inter-hunk-context=0 --diff-filter=M --no-prefix --no-renames --no-color \
+                   --format=%h:%ct --patch --unified=0 --inter-hunk-context=0 --diff-filter=M --no-prefix --no-renames --no-color \
                    --no-ext-diff --no-textconv --no-show-signature";
 
 pub(crate) struct Checkout {

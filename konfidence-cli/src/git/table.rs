@@ -1,6 +1,7 @@
 //! `konfidence status` for a project that is released through git (V40).
 
 use comfy_table::ContentArrangement;
+use konfidence_sdk::git::project::internal::said_once;
 use konfidence_sdk::project::versions::VersionTable;
 use konfidence_sdk::project::versions::internal::hide_settled_apps;
 
@@ -30,7 +31,11 @@ pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> 
         hidden => lines.push(format!("{hidden} apps are the same in all stages; --all shows them")),
     }
     lines.extend((!versions.notes.is_empty() || !versions.decisions.is_empty()).then(String::new));
-    lines.extend(versions.notes.iter().map(|note| wrapped(&format!("{}: {}", note.subject(), note.text))));
+    let notes = versions.notes.iter().map(|note| {
+        let subject = if let [app] = &*note.apps { Some((note.stage.clone(), app.clone())) } else { None };
+        (subject, format!("{}: {}", note.subject(), note.text))
+    });
+    lines.extend(said_once(notes).iter().map(|note| wrapped(note)));
     for review in &versions.decisions {
         let kind = if review.rollback.is_some() { "rollback of " } else { "" };
         let subject = format!("{kind}{} in {}:", review.app, review.stage);

@@ -5,18 +5,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use k8s_openapi::api::core::v1::Namespace;
 use konfidence_registry::GitProgram;
 use konfidence_sdk::clock::SystemClock;
 use konfidence_sdk::git::project::{Checkout, vector_of};
 use konfidence_sdk::git::{Git, Remote};
 use konfidence_types::git::GitTarget;
-use kube::Client;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
 
 use super::{Simulated, deployer, kind};
 use crate::failure::Failure;
 
 const POLL: Duration = Duration::from_secs(1);
+
+/// The namespace of the simulated Applications. Its label tells `konfidence setup` that they are simulated.
+const NAMESPACE: &str = "simulated";
+const LABEL: &str = "simulated.konfidence.cloud/git";
+
+/// Marks the server as one with a simulated Argo CD.
+pub(crate) async fn announce(client: Client) -> Result<(), Failure> {
+    let mut namespace = Namespace::default();
+    (namespace.metadata.name, namespace.metadata.labels) =
+        (Some(NAMESPACE.into()), Some([(LABEL.into(), "true".into())].into()));
+    let options = PatchParams::apply("konfidence-dev");
+    Ok(Api::<Namespace>::all(client).patch(NAMESPACE, &options, &Patch::Apply(namespace)).await.map(drop)?)
+}
+
+/// Returns whether the server is so marked. On a real cluster, the label means nothing.
+pub(crate) async fn runs_on(client: &Client) -> bool {
+    let is_embedded = client.apiserver_version().await.is_ok_and(|version| version.git_version.contains("konfidence"));
+    is_embedded
+        && Api::<Namespace>::all(client.clone()).get(NAMESPACE).await.is_ok_and(|it| it.labels().contains_key(LABEL))
+}
 
 pub(super) async fn run(cluster: &Simulated) {
     let git = crate::git::program();

@@ -3,8 +3,10 @@
 use std::fmt;
 use std::marker::PhantomData;
 
-use serde::de::value::SeqAccessDeserializer;
-use serde::de::{DeserializeOwned, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{
+    DeserializeOwned, DeserializeSeed, Error, IgnoredAny, IntoDeserializer, MapAccess, SeqAccess, Visitor,
+};
 use serde::{Deserialize, Deserializer};
 
 use crate::located;
@@ -68,12 +70,53 @@ pub fn is_through_git(text: &str) -> bool {
     }
 }
 
+/// The entries of the file without those whose keys begin with `x-`. People keep YAML anchors under such keys.
+struct WithoutExtensions<M>(M);
+
+impl<'de, M: MapAccess<'de>> MapAccess<'de> for WithoutExtensions<M> {
+    type Error = M::Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, M::Error> {
+        while let Some(key) = self.0.next_key::<String>()? {
+            if !key.starts_with("x-") {
+                return seed.deserialize(key.into_deserializer()).map(Some);
+            }
+            self.0.next_value::<IgnoredAny>()?;
+        }
+        Ok(None)
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, M::Error> {
+        self.0.next_value_seed(seed)
+    }
+}
+
+struct TopLevel<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for TopLevel<T> {
+    type Value = T;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map")
+    }
+
+    fn visit_map<M: MapAccess<'de>>(self, map: M) -> Result<T, M::Error> {
+        T::deserialize(MapAccessDeserializer::new(WithoutExtensions(map)))
+    }
+}
+
+/// Returns whether the file has nothing but comments and blank lines.
+pub fn is_empty(text: &str) -> bool {
+    let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    lines.all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
+}
+
 /// Reads the file. The message of a mistake has its line.
 pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
     let options = serde_saphyr::options! { legacy_octal_numbers: true, with_snippet: false };
     let mut track = serde_path_to_error::Track::new();
     let parsed = serde_saphyr::with_deserializer_from_str_with_options(&in_standard_yaml(text), options, |from| {
-        T::deserialize(serde_path_to_error::Deserializer::new(from, &mut track))
+        serde_path_to_error::Deserializer::new(from, &mut track).deserialize_map(TopLevel(PhantomData))
     });
     parsed.map_err(|error| {
         let why = error.render_with_formatter(&serde_saphyr::UserMessageFormatter);

@@ -27,6 +27,10 @@ pub fn file_schema() -> Value {
     }
     // A project with apps needs no registry.
     pushed["required"] = std::mem::replace(&mut schema["required"], json!(["project"]));
+    let [mut through_git, mut with_apps] = [through_git, with_apps];
+    for form in [&mut schema, &mut through_git, &mut with_apps] {
+        form["patternProperties"] = json!({"^x-": {"description": "Ignored. It can hold YAML anchors."}});
+    }
     let through_git = json!({"if": {"required": ["apps"]}, "then": with_apps, "else": through_git});
     json_patch::merge(&mut schema, &json!({"if": {"required": ["git"]}, "then": through_git, "else": pushed}));
     schema

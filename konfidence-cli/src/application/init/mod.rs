@@ -72,8 +72,8 @@ pub(crate) struct Init {
 
     /// The names of the stages, in promotion order and separated by commas. With a file pattern (promotion through
     /// git), every stage after the first requires an approval. For a pushed application with several stages, the last
-    /// stage requires an approval
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
+    /// stage requires an approval [default: dev,prod]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = name::stage_or_folder)]
     stages: Vec<String>,
 
     /// The name of the project, which is also the namespace for its flows and policies [default: with a file pattern,
@@ -267,13 +267,14 @@ impl Init {
             let remedy = format!("--force replaces it, and --setup-only writes {SETUP_FILE} again from {FILE}");
             return Err(Failure::Refused(format!("{file} exists already: {remedy}")));
         }
+        let has_default_stages = apps::fill_in_stages(&mut self.stages);
         match &self.paths[..] {
             [pattern]
                 if self.registry.is_none()
                     && (pattern.contains(['{', '*']) || has_stage_keys(pattern, &self.stages)) =>
             {
                 let stages = apps::stages(&self.stages, &self.from, &self.cluster)?;
-                return apps::run(pattern, &stages, self.project.as_deref());
+                return apps::run(pattern, &stages, has_default_stages, self.project.as_deref());
             }
             [pattern] if pattern.contains("{app}") => {
                 return Err(Failure::Usage("a pattern of apps needs no registry: leave out --registry".into()));
@@ -285,6 +286,9 @@ impl Init {
                 ));
             }
             _ => {}
+        }
+        for stage in &self.stages {
+            name::namespace(stage).map_err(|why| Failure::Usage(format!("--stages {stage}: {why}")))?;
         }
         if let Some(registry) = self.registry.as_ref().filter(|_| !self.git.is_empty()) {
             return crate::git::init::run(&self.git, &self.observe, self.project.as_deref(), registry);

@@ -8,6 +8,13 @@ use crate::failure::Failure;
 use crate::format::{columns, complain, data, say, say_lines};
 use crate::git::checkout::{Checkout, may_be_yaml};
 
+/// Gives the option `--stages` its default, and returns whether it has lacked a value.
+pub(crate) fn fill_in_stages(names: &mut Vec<String>) -> bool {
+    let is_empty = names.is_empty();
+    names.extend(["dev", "prod"].into_iter().filter(|_| is_empty).map(String::from));
+    is_empty
+}
+
 /// Returns the stages that the options `--stages`, `--from` and `--cluster` describe.
 pub(crate) fn stages(
     names: &[String],
@@ -62,8 +69,25 @@ pub(super) fn survey(checkout: &Checkout, remote: Remote, pattern: Option<&str>)
 }
 
 /// Returns the proposal for a pattern. If that has no app, prints the reasons and fails.
-pub(super) fn propose(survey: &Survey, pattern: &str, stages: &[ProposedStage]) -> Result<Proposal, Failure> {
-    let proposal = survey.propose(pattern.trim_start_matches("./"), stages).map_err(Failure::Refused)?;
+///
+/// `with_defaults` is the subcommand, if its user has named no stages.
+pub(super) fn propose(
+    survey: &Survey,
+    pattern: &str,
+    stages: &[ProposedStage],
+    with_defaults: Option<&str>,
+) -> Result<Proposal, Failure> {
+    let pattern = pattern.trim_start_matches("./");
+    let mut proposal = survey.propose(pattern, stages).map_err(Failure::Refused)?;
+    if let Some((command, all)) = with_defaults.zip(survey.with_skipped_stages(pattern, stages)) {
+        let warning = format!(
+            "without --stages, prod follows dev and will skip {}; to include all stages, run `konfidence {command} '{}' --stages {}`",
+            all[1..all.len() - 1].join(" and "),
+            pattern.replace('\'', r"'\''"),
+            all.join(",")
+        );
+        proposal.warnings.insert(0, warning);
+    }
     if proposal.table.is_empty() {
         remark(&proposal.notes, &proposal.warnings);
         return Err(Failure::Refused(
@@ -108,13 +132,18 @@ pub(crate) fn list(checkout: &Checkout, command: &str) -> Result<bool, Failure> 
     Ok(!layouts.is_empty())
 }
 
-pub(crate) fn run(pattern: &str, stages: &[ProposedStage], project: Option<&str>) -> Result<(), Failure> {
+pub(crate) fn run(
+    pattern: &str,
+    stages: &[ProposedStage],
+    has_default_stages: bool,
+    project: Option<&str>,
+) -> Result<(), Failure> {
     let checkout = Checkout::here()?;
     let mut survey = survey(&checkout, checkout.remote()?, Some(pattern))?;
     if let Some(project) = project {
         survey.project = project.into();
     }
-    let mut proposal = propose(&survey, pattern, stages)?;
+    let mut proposal = propose(&survey, pattern, stages, has_default_stages.then_some("init --force"))?;
     if stages.iter().all(|stage| stage.clusters.is_empty()) {
         proposal.notes.extend(survey.hint_on_clusters(&proposal));
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk::git::project::internal::{Apps, is_empty_file};
 use konfidence_sdk::git::project::may_read_pods;
 use konfidence_sdk::policy::internal::mistake_in_check;
 use konfidence_sdk::project::Project;
@@ -26,7 +26,11 @@ use crate::manifest;
 
 /// Returns the apps of a `konfidence.yaml`, if that exists and has the key `apps`.
 pub(crate) fn in_file(path: &Path) -> Result<Option<Apps>, Failure> {
-    let parsed = path.is_file().then(|| Apps::parse(&manifest::read_text(path).ok()?)).flatten();
+    let text = path.is_file().then(|| manifest::read_text(path).ok()).flatten();
+    if text.as_deref().is_some_and(is_empty_file) {
+        return Err(Failure::Other(format!("{} is empty; delete it, and run `konfidence init`", path.display())));
+    }
+    let parsed = text.and_then(|text| Apps::parse(&text));
     let parsed = parsed.map(|apps| apps.and_then(|apps| apps.validate_checks(mistake_in_check).map(|()| apps)));
     parsed.transpose().map_err(|why| Failure::Other(format!("{}: {why}", path.display())))
 }
@@ -45,7 +49,7 @@ pub(crate) async fn examine(cluster: &Cluster, apps: &Apps) -> Result<Vec<Result
     let (Some(allowed), Some(_)) = (allowed, secret) else {
         return Ok(vec![Err(format!("the project {} is not set up: run `konfidence setup`", project.name))]);
     };
-    let mut request = setup::request(cluster, apps);
+    let mut request = setup::request(cluster, setup::simulated(cluster, apps).await?.as_ref().unwrap_or(apps));
     request.hides_pods = !may_read_pods(&allowed, "*");
     let plan = match setup::plan(cluster, &request).await {
         Err(Failure::Refused(why)) => return Ok(vec![Err(why)]),

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::git::Credentials;
 use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk::project::versions::State;
 use tempfile::TempDir;
+use tokio::time::Instant;
 
 use super::init;
 use super::setup;
@@ -19,6 +21,9 @@ use crate::failure::Failure;
 use crate::format::{complain, data, say_lines};
 use crate::git::checkout::{Checkout, git};
 use crate::name;
+
+/// How long a trial waits for the first status of its Stages. After that it starts anyway, and `status` says why.
+const FIRST_STATUS_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Try promotion through git on a temporary clone of this checkout, without a cluster
 ///
@@ -32,8 +37,8 @@ pub(crate) struct Try {
     #[arg(value_parser = name::text)]
     pattern: Option<String>,
 
-    /// With a file pattern: the names of the stages, in promotion order and separated by commas
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
+    /// With a file pattern: the names of the stages, in promotion order and separated by commas [default: dev,prod]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = name::stage_or_folder)]
     stages: Vec<String>,
 
     /// With a file pattern: the earlier stage from which a stage gets its versions, as in prod-us=staging; may be
@@ -47,13 +52,18 @@ pub(crate) struct Try {
 
 impl Try {
     /// Runs the command.
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let checkout = Checkout::here()?;
         let mut warnings = Vec::new();
         let apps = if let Some(pattern) = &self.pattern {
+            let with_defaults = init::fill_in_stages(&mut self.stages).then_some("try");
             let stages = init::stages(&self.stages, &self.from, &[])?;
-            let proposal =
-                init::propose(&init::survey(&checkout, init::no_remote(), Some(pattern))?, pattern, &stages)?;
+            let proposal = init::propose(
+                &init::survey(&checkout, init::no_remote(), Some(pattern))?,
+                pattern,
+                &stages,
+                with_defaults,
+            )?;
             warnings = proposal.warnings;
             Apps::parse(&proposal.text).transpose().map_err(Failure::Refused)?
         } else {
@@ -89,6 +99,20 @@ pub(crate) fn commit(work: &Path, author: &str, message: &str) -> Result<(), Fai
         "-c user.name={author} -c user.email={author}@example.com -c core.hooksPath=.git/none commit --no-gpg-sign -m"
     );
     git(work, &options.split(' ').chain([message]).collect::<Vec<_>>()).map(drop)
+}
+
+/// Waits until the controllers have judged each Stage, so that the user's first `status` shows no state that is about to pass.
+async fn await_first_status(cluster: &Cluster) -> Result<(), Failure> {
+    let began = Instant::now();
+    while began.elapsed() < FIRST_STATUS_TIMEOUT {
+        let table = cluster.in_project(async |project| project.versions().await).await?;
+        let mut cells = table.iter().flat_map(|table| &table.rows).flat_map(|row| row.cells.iter().flatten());
+        if !cells.any(|cell| matches!(cell.state, State::Unknown | State::Deploying)) {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+    Ok(())
 }
 
 impl Trial {
@@ -169,12 +193,10 @@ impl Trial {
     /// Sets the project up, and returns the table of its apps and the remarks on those.
     pub(crate) async fn set_up(&self, embedded: &Embedded) -> Result<(String, Vec<String>), Failure> {
         let cluster = Cluster::new(embedded.client(), self.apps.project.name.clone(), embedded.url());
+        setup::create_applications(&cluster, &self.apps).await?;
         let plan = setup::plan(&cluster, &setup::request(&cluster, &self.apps)).await?;
-        let trees = self.apps.read(&crate::git::program(), &Credentials::default()).await.map_err(Failure::Other)?;
-        let expansion = self.apps.expand(&trees).map_err(Failure::Other)?;
-        let targets = expansion.stages.iter().map(|stage| stage.target.clone()).collect();
-        crate::simulate::git::create_applications(embedded.client(), targets).await?;
         setup::apply(&cluster, &plan).await?;
+        await_first_status(&cluster).await?;
         Ok((setup::table(&plan), plan.notes))
     }
 

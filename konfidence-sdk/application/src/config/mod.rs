@@ -92,6 +92,7 @@ pub struct Config {
     /// How long each migration and the update may take, from `10s` to `24h`. Absent: `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
+    #[serde(deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
     pub timeout: Option<GoDuration>,
     /// Whether Flux undoes changes by hand within ten minutes. With `false`, they stay until the next release. Absent: `true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,6 +9,7 @@ pub mod archive;
 pub mod calendar;
 #[cfg(feature = "registry")]
 pub mod deployers;
+pub mod durations;
 pub mod eligibility;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;

@@ -127,6 +127,10 @@ impl Sides {
         if let Some(change) = whole {
             return ([old, source.keys, target.keys], vec![(stored(String::new(), change, false), Values::default())]);
         }
+        // A target that has deleted its file has decided about all keys in it.
+        if first_target.contains_key(target_file) && target.text.is_none() {
+            open.clear();
+        }
         let mut lacking = Vec::new();
         for key in open {
             let [before, after, own] = [&old, &source.keys, &target.keys].map(|keys| keys.get(&key).cloned());

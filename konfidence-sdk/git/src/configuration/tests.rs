@@ -159,6 +159,23 @@ fn v70_other_layouts_are_compared_too() {
 }
 
 #[test]
+fn v70_nobody_is_told_to_add_keys_to_a_deleted_file() {
+    let (mut reading, _) = after(&[(DEV, "{tag: v2, a: 1, b: 2}")]);
+    let key = &mut reading.comparison.as_mut().unwrap().keys[0];
+    (key.key, key.change) = (String::new(), konfidence_sdk_core::internal::marks::configuration::KeyChange::Removed);
+    assert!(reading.markdown().contains(&format!("these changes, delete `{PROD}`")), "{}", reading.markdown());
+
+    let files = |texts: &[(&str, &str)]| texts.iter().map(|(file, text)| ((*file).into(), (*text).into())).collect();
+    let [old, new, own, none]: [Files; 4] =
+        [&[("dev.env", "A=1")][..], &[("dev.env", "B=1")], &[("prod.env", "A=1")], &[]].map(files);
+    let pairs = [("dev.env".into(), "prod.env".into())].into_iter().collect();
+    for (target, lacking) in [(&own, 2), (&none, 0)] {
+        let timeline = Timeline { steps: vec![[&old, &own], [&new, target]] };
+        assert_eq!(sides("STAGE.yaml", "tag", "main").lacking(&pairs, &timeline).len(), lacking);
+    }
+}
+
+#[test]
 fn v70_a_long_list_is_shortened_and_its_digest_has_all() {
     let with = |last| {
         let keys: Vec<_> = (10..80).chain([last]).map(|number| format!("k{number}: 1")).collect();

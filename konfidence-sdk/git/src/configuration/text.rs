@@ -115,8 +115,17 @@ impl Configuration {
         (self.total > self.keys.len()).then(|| format!("and {} more", self.total - self.keys.len()))
     }
 
-    fn target_files(&self) -> BTreeSet<&str> {
-        self.keys.iter().map(|key| &*key.target_file).collect()
+    /// Returns what to do in the files of `stage`. `quote` marks a name up.
+    fn advice(&self, stage: &str, quote: fn(&str) -> String) -> String {
+        let files = |is_deleted: bool| {
+            let keys =
+                self.keys.iter().filter(|it| is_deleted == (it.key.is_empty() && it.change == KeyChange::Removed));
+            let files: BTreeSet<_> = keys.map(|key| quote(&key.target_file)).collect();
+            (!files.is_empty()).then(|| first_of(files, 3, ", "))
+        };
+        let steps = [files(false).map(|it| format!("add them to {it}")), files(true).map(|it| format!("delete {it}"))];
+        let steps: Vec<_> = steps.into_iter().flatten().collect();
+        format!("If {} needs any of these changes, {}.", quote(stage), steps.join(", or "))
     }
 
     /// Looks the values up in a checkout. `None`: it lacks one of the commits.
@@ -165,10 +174,7 @@ pub fn configuration_lines(configuration: &Configuration, stage: &str, checkout:
         format!("  {:key_width$}   {change:change_width$}   {own}", key.trim_start_matches([':', '#', ' ']))
     }));
     lines.extend(configuration.rest().map(|rest| format!("  {rest}")));
-    lines.push(format!(
-        "If {stage} needs any of these changes, add them to {files}.",
-        files = first_of(configuration.target_files(), 3, ", ")
-    ));
+    lines.push(configuration.advice(stage, str::to_owned));
     lines.extend(values.is_none().then(|| {
         "To see the values of these keys, run this command again in a \
          checkout of the repository, after `git fetch`."
@@ -197,11 +203,7 @@ impl Reading {
         }
         lines.extend(configuration.rest().map(|rest| format!("* {rest}")));
         if stored.total > 0 {
-            lines.push(format!(
-                "\nIf {target} needs any of these changes, add them to {files}.",
-                target = code(stage),
-                files = first_of(configuration.target_files().into_iter().map(code), 3, ", ")
-            ));
+            lines.push(format!("\n{}", configuration.advice(stage, code)));
         }
         lines.extend(stored.gap.iter().map(|gap| format!("\nThis list may be incomplete: {}", code(gap))));
         lines.join("\n") + "\n"

@@ -165,7 +165,13 @@ impl<'a> ReleaseCheck<'a> {
 
     fn applier_row(&self, object: &Observed) -> Option<Row> {
         let Some(body) = &object.body else {
-            let text = format!("{} does not exist; create it, or correct its name", object.name);
+            let was_found = self.target.app.as_ref().is_some_and(|app| !app.matches.is_empty());
+            let remedy = if was_found {
+                "if it was renamed, have an admin run `konfidence setup`, which finds the new one"
+            } else {
+                "create it, or correct its name"
+            };
+            let text = format!("{} does not exist; {remedy}", object.name);
             return Some(Row::applier(State::Unhealthy, text));
         };
         let (state, text) = match object.name.kind {

@@ -98,6 +98,11 @@ pub(crate) fn read_target(target: &GitTarget, files: &Files) -> Result<(Values, 
     read_marked(&target.fields, files, target.app.as_ref().is_some_and(|app| app.source.is_none()))
 }
 
+/// Returns whether a comment marks `field` for another updater.
+pub(crate) fn is_marked(field: &GitField, files: &Files) -> bool {
+    text_of(field, files).and_then(|text| locate(field, text)).is_ok_and(|place| place.is_marked)
+}
+
 pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: bool) -> Result<(Values, bool), Fault> {
     let mut has_updater = false;
     let mut values = Values::new();

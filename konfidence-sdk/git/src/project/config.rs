@@ -134,11 +134,14 @@ pub(super) fn require_name(field: &str, name: &str) -> Result<(), Mistake> {
     if is_plain && (1..=49).contains(&name.len()) && name.trim_matches('-') == name {
         return Ok(());
     }
+    let folder =
+        "; for a folder with such a name, give the stage a valid one, and name its files in the fields' `fileIn`";
+    let remedy = if field == "stages" { folder } else { "" };
     Err(Mistake::new(
         field,
         format!(
             "the name {name:?} must consist of 1 to 49 lower-case letters, digits and dashes, and must not \
-             begin or end with a dash"
+             begin or end with a dash{remedy}"
         ),
     ))
 }

@@ -9,6 +9,7 @@ mod naming;
 mod objects;
 mod predecessor;
 mod proposal;
+mod repetitions;
 mod repository;
 mod stages;
 
@@ -44,13 +45,17 @@ pub mod internal {
     pub use super::apps::*;
     pub use super::host::{BranchRules, HostFinding, HostSetup};
     pub use super::predecessor::{OtherPullRequest, commit_of_konfidence, other_pull_requests};
-    pub use super::repository::{close_pull_request, examine_host, prove, prove_access, remarks_on_host, secret_with};
+    pub use super::repetitions::said_once;
+    pub use super::repository::{
+        close_pull_request, examine_host, open_pull_request, prove, prove_access, remarks_on_host, secret_with,
+    };
     pub use crate::configuration::text::{ChangedKey, Configuration, configuration_lines};
     pub use crate::new_apps::APPS_JOINED;
     /// Its name in earlier releases.
     pub use crate::review::LandscapeStage as Placed;
     pub use crate::review::{LandscapeStage, Review, RollbackReason, Run, review, warnings_of_versions};
     pub use crate::signals::{OutageCause, Signals, failed_release};
+    pub use konfidence_sdk_base::document::is_empty as is_empty_file;
     pub use konfidence_sdk_core::internal::provenance;
 }
 

@@ -56,6 +56,12 @@ pub async fn prove(git: &dyn Git, secret: Option<&Secret>, target: &GitTarget) -
     Ok(versions)
 }
 
+/// Returns the page of a target's open pull request, and whether that takes a version back.
+pub fn open_pull_request(stored: &DeploymentTarget) -> Option<(String, bool)> {
+    let release = Record::of(stored).pending.filter(|pending| pending.number.is_some())?.release;
+    Some((release.link?, release.goes_back))
+}
+
 /// Closes the pull request that Konfidence has opened for a target, and returns its page if it was open.
 pub async fn close_pull_request(
     git: &dyn Git,

@@ -3,6 +3,8 @@
 use konfidence_sdk_base::document::Mistake;
 use konfidence_types::GoDuration;
 use konfidence_types::git::{GitFlow, GitTarget};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
 
 use super::config::{Repository, require_name};
 use crate::access;
@@ -22,6 +24,7 @@ macro_rules! stage_entry {
             /// The earlier stage whose versions it gets. Absent: the stage before it.
             from: Option<String>,
             #[doc = $approval]
+            #[serde(default, deserialize_with = "crate::project::stages::read_approval")]
             approval: Option<bool>,
             /// Whether a release is a pull request, and no direct commit.
             #[serde(default)]
@@ -31,6 +34,7 @@ macro_rules! stage_entry {
             auto_merge: bool,
             /// How long a release may take after its commit, such as `10m`.
             #[schemars(with = "Option<String>")]
+            #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
             timeout: Option<konfidence_types::GoDuration>,
         }
 
@@ -50,6 +54,12 @@ macro_rules! stage_entry {
     };
 }
 pub(super) use stage_entry;
+
+/// Reads `approval`, which is easily mistaken for `approvals`.
+pub(super) fn read_approval<'de, D: Deserializer<'de>>(from: D) -> Result<Option<bool>, D::Error> {
+    let why = "`approval` is true or false; to require several people, write `approvals: 2` in a project with `apps`";
+    Option::deserialize(from).map_err(|_| D::Error::custom(why))
+}
 
 /// The keys of a stage that both forms have.
 pub(super) struct Settings<'a> {

@@ -165,6 +165,12 @@ pub fn review(
         changes.is_none().then(|| "the component versions in this vector, because no stage has recorded them".into()),
     );
     not_examined.extend((!runs.is_empty() && list.is_none()).then(|| LATER_CONFIGURATION.into()));
+    not_examined.extend(list.map(|list| {
+        format!(
+            "configuration that {} got before this version, so {} may lack more keys than this review names",
+            list.source, target.landscape
+        )
+    }));
     not_examined
         .extend(list.and_then(|list| list.gap.as_ref()).map(|gap| format!("some configuration, because {gap}")));
     let unread = runs.iter().filter(|run| !run.has_all_commits);

@@ -14,7 +14,9 @@ use kube::ResourceExt;
 use super::{SetupHost, edit};
 use crate::git::Git;
 use crate::git::project::TEMPLATE;
-use crate::git::project::internal::{AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, refresh_role};
+use crate::git::project::internal::{
+    AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, open_pull_request, refresh_role,
+};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
@@ -91,6 +93,18 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
 
         let mut summary =
             vec![format!("teardown deletes the Stages, flows and gates of {project}, and closes its pull requests")];
+        for (namespace, stage) in &stages {
+            for target in entry.store.list_live(&Query::<DeploymentTarget>::within(namespace)).await?.items {
+                let app = target.name_any();
+                summary.extend(open_pull_request(&target).map(|(page, goes_back)| match goes_back {
+                    true => format!(
+                        "warning: teardown closes the pull request {page}, which is a revert or a rollback of \
+                         {stage}/{app}; merge it first, or the bad version stays"
+                    ),
+                    false => format!("teardown closes the pull request {page}, which is a release of {stage}/{app}"),
+                }));
+            }
+        }
         summary.extend(stages.keys().map(|name| format!("teardown deletes the namespace {name}")));
         summary.push(format!(
             "teardown deletes the ClusterRole {observer}, and the Roles that let the controllers refresh Applications \

@@ -35,7 +35,7 @@ fn v61_v63_a_mistake_has_its_field_and_its_line() {
         for (right, wrong, field, line) in [
             ("approvals: 2", "approvals: 0", "prod.approvals", 5),
             ("1h", "", "prod.soak", 5),
-            ("1h", "1 hour", "prod.soak", 5),
+            ("1h", "1 month", "prod.soak", 5),
             ("MON-THU", "MON-THU *", "prod.window.schedule", 5),
             ("* * MON-THU", "30 2 *", "prod.window.schedule", 5),
             ("7h", "0s", "prod.window.duration", 5),
@@ -52,6 +52,51 @@ fn v61_v63_a_mistake_has_its_field_and_its_line() {
             has(&refusal, &format!("stages.{field}: "));
             has(&refusal, &format!("line {line}"));
         }
+    });
+}
+
+#[test]
+fn v92_settings_are_read_as_people_write_them() {
+    let policy = |text: &str| Apps::parse(text).unwrap().map(|apps| json!(apps.environments[1].policy));
+    let spelled = file(&ALL.replace("1h", "1H").replace("7h", "420min").replace("10m", "10 min"));
+    let anchored = format!("x-gates: &gates {{{ALL}}}\n{}", file("<<: *gates"));
+    assert_eq!([policy(&spelled), policy(&anchored)], [policy(&file(ALL)), policy(&file(ALL))]);
+    for (prod, remedy) in [
+        ("approvals: true", "write `approvals: 2`, or `approval: true`"),
+        ("approval: 2", "write `approvals: 2`"),
+        ("window: []", "list 1 to 8 windows"),
+        ("window: ", "or a list of windows"),
+        ("x-gates: 1", "unknown field"),
+    ] {
+        has(&policy(&file(prod)).unwrap_err(), remedy);
+    }
+}
+
+#[test]
+fn v92_a_version_enters_during_either_window() {
+    const NIGHT: &str = "{schedule: '0 2 * * *', duration: 1h}";
+    story(|team| {
+        let one = format!("approval: false, window: {NIGHT}");
+        let two = format!("approval: false, window: [{NIGHT}, {{schedule: '* 9-16 * * 1-5', duration: 8h}}]");
+        let shown = team.set_up(&one, |_| ());
+        has(
+            &shown,
+            "the gate window of the stage prod next opens on Tue 2027-01-05 02:00 UTC, and closes on Tue 2027-01-05 03:00",
+        );
+        assert!(!shown.contains("overlap"), "{shown}");
+        team.change("cart/dev", "tag: v2");
+        assert_eq!(team.values("cart/prod"), "tag: v1");
+
+        let shown = team.set_up(&two, |_| ());
+        for part in [
+            "loosens a gate or check: the gate window-2",
+            "open until Tue 2027-01-05 00:59",
+            "window-2 of the stage prod overlap",
+        ] {
+            has(&shown, part);
+        }
+        assert_eq!(team.values("cart/prod"), "tag: v2");
+        assert!(team.plan(&file(&one), |_| ()).unwrap().loosened_gates().is_empty());
     });
 }
 

@@ -134,6 +134,18 @@ fn v58_a_held_app_takes_no_later_object_without_a_set_up() {
 }
 
 #[test]
+fn v93_a_renamed_application_needs_only_a_set_up() {
+    story(|team| {
+        team.set_up("", |_| ());
+        team.rename_applications();
+        team.wait();
+        has(&team.status(), "a1 does not exist; if it was renamed, have an admin run `konfidence setup`");
+        team.set_up("", |_| ());
+        assert_eq!(team.status(), "cart | v1 | v1 |");
+    });
+}
+
+#[test]
 fn v56_a_stage_of_another_updater_is_only_shown() {
     story(|team| {
         team.commit("cart/prod", MARKED);

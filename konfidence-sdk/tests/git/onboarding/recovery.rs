@@ -78,6 +78,8 @@ fn v82_v84_a_lost_rollback_stays_open_until_it_is_replaced() {
         team.roll_back();
         let rollback = team.requests();
         assert!(team.awaits_return());
+        let teardown = ready(team.project.plan_teardown("konfidence-system", "konfidence")).unwrap();
+        has(&teardown.summary.join("\n"), "pulls/2, which is a revert or a rollback of prod/cart");
         team.lose_record();
         assert_eq!(team.requests(), rollback);
         has(&team.status(), "pulls/2 takes a version back");

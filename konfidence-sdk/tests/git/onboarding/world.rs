@@ -165,6 +165,11 @@ impl Team<'_> {
         self.sync();
     }
 
+    pub(super) fn rename_applications(&self) {
+        self.applications.borrow_mut().iter_mut().for_each(|(name, _)| name.push('x'));
+        self.cluster.0.listed("Application", &BTreeSet::new());
+    }
+
     pub(super) fn add(&self, folder: &str, values: &str) {
         self.commit(folder, values);
         self.deploy(folder);

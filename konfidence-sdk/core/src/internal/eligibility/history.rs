@@ -129,7 +129,7 @@ fn against_order(candidate: &Candidate, app: &AppFacts, histories: &Histories, c
     let (source, history) = histories.earlier.first()?;
     if app.at_set_up.iter().any(|versions| versions.get(component) == Some(next)) {
         return Some(format!(
-            "{component} {new} was already in {source} when `konfidence setup` ran, so it is not promoted automatically"
+            "{component} {new} was already in {source} when Konfidence first saw the app, so it is not promoted automatically"
         ));
     }
     match history.had_before(component, present, next) {

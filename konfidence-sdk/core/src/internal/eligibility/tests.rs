@@ -115,7 +115,7 @@ const CAUSES: [(Change, Effect, &str, bool); 20] = [
     (
         |it| it.candidate.app.as_mut().unwrap().at_set_up = vec![web('2')],
         NeedsApproval,
-        "when `konfidence setup` ran",
+        "when Konfidence first saw the app",
         true,
     ),
     (|it| it.candidate.consent.source = Some("qa".into()), Outdated, "qa, but the source of prod is now", false),

@@ -11,7 +11,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 
 use super::entry::AppsEntry;
-use super::gates::{CheckEntry, Gates, WindowEntry};
+use super::gates::{CheckEntry, Gates};
+use super::windows::{self, WindowEntry};
 use crate::project::Project;
 use crate::project::config::{Names, Repository, require_name};
 use crate::project::stages::{StageReader, namespace_of, stage_entry};
@@ -52,15 +53,16 @@ stage_entry!(AppsStage {
     #[schemars(with = "Names")]
     cluster: Vec<String>,
     /// The number of different people who have to approve a version.
-    #[serde(default, deserialize_with = "read_present")]
+    #[serde(default, deserialize_with = "read_approvals")]
     approvals: Option<i32>,
     /// How long a version has to run in the source stage before it enters this one, such as `1h`.
     #[schemars(with = "Option<String>")]
-    #[serde(default, deserialize_with = "read_present")]
+    #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read")]
     soak: Option<GoDuration>,
-    /// The recurring period in which versions may enter.
-    #[serde(default, deserialize_with = "read_present")]
-    window: Option<WindowEntry>,
+    /// The recurring period in which versions may enter, or a list of such periods.
+    #[serde(default, deserialize_with = "windows::read")]
+    #[schemars(with = "Option<windows::Windows>")]
+    window: Vec<WindowEntry>,
     /// The checks that a version has to pass here before it becomes active.
     #[serde(default)]
     checks: Vec<CheckEntry>,
@@ -70,9 +72,11 @@ stage_entry!(AppsStage {
 } approval: "Whether each version needs an approval. Defaults to true, except in the first stage and in a stage \
     whose pull requests a person merges.");
 
-/// Refuses a gate whose value was left empty, which would otherwise mean no gate.
-fn read_present<'de, D: serde::Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
-    T::deserialize(from).map(Some)
+/// Reads `approvals`. It refuses an empty value, which would otherwise mean no gate.
+fn read_approvals<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<i32>, D::Error> {
+    let why =
+        "`approvals` is the number of people who have to approve; write `approvals: 2`, or `approval: true` for one";
+    i32::deserialize(from).map(Some).map_err(|_| serde::de::Error::custom(why))
 }
 
 /// A checked `konfidence.yaml` with `apps`.
@@ -122,12 +126,8 @@ impl File {
                 move `approveConfiguration` to a later stage";
             return Err(Mistake::new(format!("stages.{name}.approveConfiguration"), why));
         }
-        let gates = Gates {
-            approvals: stage.approvals,
-            soak: stage.soak,
-            window: stage.window.as_ref(),
-            checks: &stage.checks,
-        };
+        let gates =
+            Gates { approvals: stage.approvals, soak: stage.soak, windows: &stage.window, checks: &stage.checks };
         let policy = gates.policy(name, &target)?;
         Ok(Environment { name: name.into(), namespace: namespace_of(&self.project, name), target, policy })
     }

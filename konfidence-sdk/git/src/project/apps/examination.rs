@@ -9,6 +9,7 @@ use super::{AppStage, Expansion};
 use crate::evidence::{self, State, learning};
 use crate::observe::Observed;
 use crate::observe::apps::{clusters_of, observe};
+use crate::project::repetitions::said_once;
 use crate::record::Release;
 use crate::{Clusters, access};
 
@@ -32,17 +33,17 @@ impl Expansion<'_> {
     ) -> Option<Examination> {
         let kubeconfigs = access::kubeconfigs(secret);
         let mut examination = Examination::default();
-        let mut users = BTreeMap::new();
+        let (mut users, mut troubles) = (BTreeMap::new(), Vec::new());
         for environment in &self.apps.environments {
             let mut lost = BTreeSet::new();
             let mut seen = 0;
             let mut all = 0;
             for stage in self.stages.iter().filter(|stage| stage.environment.name == environment.name) {
                 all += 1;
+                let subject = Some((environment.name.clone(), stage.app.clone()));
                 if let Some(why) = stage.unmatched() {
-                    examination
-                        .findings
-                        .push(Err(format!("{stage} is held, so nothing is promoted into or out of it: {why}")));
+                    troubles
+                        .push((subject, format!("{stage} is held, so nothing is promoted into or out of it: {why}")));
                     continue;
                 }
                 let sighting = observe(Some(clusters), &kubeconfigs, &stage.app, &stage.target, &|_| may_read_pods);
@@ -66,7 +67,7 @@ impl Expansion<'_> {
                 match show(stage, &sighting.observed, now) {
                     _ if !sighting.lost.is_empty() => lost.extend(sighting.lost),
                     Ok(()) => seen += 1,
-                    Err(why) => examination.findings.push(Err(format!("{stage}: {why}"))),
+                    Err(why) => troubles.push((subject, format!("{stage}: {why}"))),
                 }
             }
             let names = clusters_of(&environment.target).join(" and ");
@@ -77,6 +78,7 @@ impl Expansion<'_> {
             examination.findings.extend((seen > 0).then_some(Ok(proof)));
             examination.findings.extend(lost.into_iter().map(|why| Err(format!("{}: {why}", environment.name))));
         }
+        examination.findings.extend(said_once(troubles).into_iter().map(Err));
         Some(examination)
     }
 }

@@ -6,12 +6,14 @@ use konfidence_types::git::GitTarget;
 
 use super::entry::{AppsEntry, FieldPattern};
 use super::pairing::{self, Found, Side};
+use super::survey::history::versions_in_line;
 use super::tree::Source;
 use super::{Apps, Environment, Tree, Trees};
 use crate::access;
 use crate::fields::{self, Values, patterns};
 use crate::glob::{self, APP};
 use crate::project::config::require_name;
+use crate::project::repetitions::said_once;
 use crate::versions::{Versions, adoptable};
 
 /// Maximum number of fields of one app in one stage, which is that of a DeploymentTarget.
@@ -40,6 +42,8 @@ pub struct Expansion<'a> {
     pub remarks: Vec<String>,
     /// The apps that are left out because of a fault. They do not count as gone.
     pub(super) faulty: BTreeSet<String>,
+    /// The apps whose component of the same name cannot be promoted, although another one can.
+    pub(super) without_own_version: Vec<String>,
 }
 
 /// What the files have under one name.
@@ -50,6 +54,8 @@ struct Candidate<'a> {
     /// By stage and pattern, the folder that gives the name.
     folders: BTreeMap<(usize, &'a str), String>,
     fault: Option<String>,
+    /// A key that seems to hold a version, in a file in which a field has matched nothing.
+    unmatched: Option<String>,
 }
 
 impl std::fmt::Display for AppStage<'_> {
@@ -75,6 +81,7 @@ impl Apps {
             self.environments.iter().map(|stage| trees.get(&stage.target.branch).unwrap_or(&empty)).collect();
         let mut expansion = self.find_in(&trees)?;
         expansion.remarks.extend(super::omissions::of(&expansion, &trees));
+        expansion.remarks.extend(super::omissions::of_read_only(&expansion, &trees));
         Ok(expansion)
     }
 
@@ -82,7 +89,8 @@ impl Apps {
     pub(super) fn find_in(&self, trees: &[&Tree]) -> Result<Expansion<'_>, String> {
         self.require_few(trees.iter().flat_map(|tree| tree.files.keys()).collect::<BTreeSet<_>>().into_iter())?;
         let mut candidates = BTreeMap::new();
-        let mut expansion = Expansion { apps: self, stages: Vec::new(), remarks: Vec::new(), faulty: BTreeSet::new() };
+        let (stages, remarks, faulty, without_own_version) = Default::default();
+        let mut expansion = Expansion { apps: self, stages, remarks, faulty, without_own_version };
         for entry in &self.entries {
             let mut idle = Vec::new();
             for field in &entry.fields {
@@ -96,15 +104,20 @@ impl Apps {
         let mut unversioned = Vec::new();
         for (app, candidate) in candidates {
             if candidate.found.is_empty() && candidate.fault.is_none() {
-                unversioned.push(app);
+                unversioned.push(candidate.unmatched.map_or(app.clone(), |place| format!("{app} (it has {place})")));
             } else if let Err(why) = expansion.add(&app, candidate, trees) {
                 expansion.remarks.push(format!("the app {app} is left out of the project: {why}"));
                 expansion.faulty.insert(app);
             }
         }
+        let about_apps = expansion.remarks.drain(..).map(|remark| {
+            let app = remark.split_once(": ").map(|(app, _)| app.to_owned()).filter(|app| !app.contains(' '));
+            (app.map(|app| (String::new(), app)), remark)
+        });
+        expansion.remarks = said_once(about_apps);
         if !unversioned.is_empty() {
             expansion.remarks.push(format!(
-                "these apps are left out of the project, because no version was found in their files: {}",
+                "these apps are left out of the project, because no entry in `fields` matches a version in their files: {}",
                 unversioned.join(", ")
             ));
         }
@@ -155,6 +168,9 @@ impl Apps {
                 let found = patterns::expand(&field.in_file(path, &key, &stage.name), text);
                 has_matched |= found.as_ref().is_ok_and(|found| !found.is_empty()) || found.is_err();
                 if found.as_ref().is_ok_and(Vec::is_empty) {
+                    let version = || text.lines().flat_map(versions_in_line).find(|(key, _)| !key.is_empty());
+                    let place = || version().map(|(key, _)| format!("`{key}` in {path}"));
+                    candidate.unmatched = candidate.unmatched.take().or_else(place);
                     continue;
                 }
                 let (folder, subfolder) = split_at_app(&pattern, path, if pattern.contains(APP) { &key } else { &app });
@@ -279,6 +295,7 @@ impl Expansion<'_> {
             });
         }
         self.remarks.extend(remarks.into_iter().map(|remark| format!("{app}: {remark}")));
+        self.without_own_version.extend(unpaired.iter().any(|(name, _)| name == app).then(|| app.into()));
         self.stages.extend(stages);
         Ok(())
     }

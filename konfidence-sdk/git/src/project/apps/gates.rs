@@ -2,20 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
 use konfidence_sdk_base::document::Mistake;
-use konfidence_sdk_core::internal::calendar::Calendar;
 use konfidence_types::GoDuration;
 use konfidence_types::git::GitTarget;
 use konfidence_types::policy::{
     Check, Gate, HttpCheck, JobCheck, PolicyTarget, PrometheusCheck, Rollout, RolloutStep, ServedIn, StagePolicySpec,
-    Subjects, Window,
+    Subjects,
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::Environment;
+use super::windows::{self, WindowEntry};
 use crate::load::source::named_by;
 use crate::observe::apps::{OWN_CLUSTER, clusters_of};
 use crate::project::config::require_name;
@@ -24,22 +23,9 @@ use crate::project::stages::rules_of;
 // The limits of a StagePolicy.
 const MAX_APPROVALS: i32 = 32;
 const MAX_CHECKS: usize = 8;
-const MAX_WINDOW: GoDuration = GoDuration::from_secs(744 * 3600);
 
 /// How long a query runs if its check has no `for`.
 const QUERY_DURATION: GoDuration = GoDuration::from_secs(300);
-
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub(super) struct WindowEntry {
-    /// When it opens, as a cron expression of five fields.
-    schedule: String,
-    /// How long it stays open, such as `7h`.
-    #[schemars(with = "String")]
-    duration: GoDuration,
-    /// The IANA time zone of the schedule. Absent: UTC.
-    time_zone: Option<String>,
-}
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -47,7 +33,7 @@ pub(super) struct CheckEntry {
     /// The name by which commands and messages refer to it.
     name: String,
     /// How long it runs before the version becomes active. Absent: `5m` for a query, and otherwise until it has passed.
-    #[serde(rename = "for")]
+    #[serde(rename = "for", default, deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
     #[schemars(with = "Option<String>")]
     duration: Option<GoDuration>,
     /// A query whose values must stay within limits. `${app}` and `${stage}` are filled in.
@@ -64,7 +50,7 @@ pub(super) struct CheckEntry {
 pub(super) struct Gates<'a> {
     pub(super) approvals: Option<i32>,
     pub(super) soak: Option<GoDuration>,
-    pub(super) window: Option<&'a WindowEntry>,
+    pub(super) windows: &'a [WindowEntry],
     pub(super) checks: &'a [CheckEntry],
 }
 
@@ -98,9 +84,7 @@ impl Gates<'_> {
             served_in.duration = Some(duration);
             policy.gates.push(gate("soak", |gate| gate.served_in.push(served_in)));
         }
-        if let Some(window) = self.window {
-            policy.gates.push(window.gate(&place("window"))?);
-        }
+        policy.gates.extend(windows::gates(self.windows, &place("window"))?);
         if let (None, Some(gate)) = (source, policy.gates.first()) {
             let why = format!(
                 "nothing is promoted into the first stage, so this gate would have no effect; \
@@ -154,31 +138,6 @@ fn steps(checks: &[CheckEntry]) -> Vec<RolloutStep> {
         start = end;
     }
     steps
-}
-
-impl WindowEntry {
-    fn gate(&self, place: &str) -> Result<Gate, Mistake> {
-        if !(1..=MAX_WINDOW.as_nanos()).contains(&self.duration.as_nanos()) {
-            return Err(Mistake::new(
-                format!("{place}.duration"),
-                "the window's duration must be greater than zero and at most 744h",
-            ));
-        }
-        let mut window = Window::default();
-        window.kind = "allow".into();
-        window.schedule.clone_from(&self.schedule);
-        window.duration = self.duration;
-        require_opening(&window, &format!("{place}.schedule"))?;
-        window.time_zone.clone_from(&self.time_zone);
-        require_opening(&window, &format!("{place}.timeZone"))?;
-        Ok(gate("window", |gate| gate.window = Some(window)))
-    }
-}
-
-/// Refuses a window that is invalid or never opens. A schedule has no year, so any time shows that.
-fn require_opening(window: &Window, place: &str) -> Result<(), Mistake> {
-    let calendar = Calendar::new([(&"window".to_owned(), &Some(window.clone()), &None)]);
-    calendar.mistake(Timestamp::UNIX_EPOCH).map_or(Ok(()), |why| Err(Mistake::new(place, why)))
 }
 
 impl CheckEntry {
@@ -280,16 +239,17 @@ impl Environment {
     /// Returns its gates as further keys of a stage, each after a comma. A trial has no server for its checks.
     pub(super) fn gates_for_trial(&self) -> String {
         let mut keys = vec![String::new()];
+        let mut windows = Vec::new();
         for gate in self.policy.iter().flat_map(|policy| &policy.gates) {
-            let value = match (&gate.approvals, &gate.window) {
-                (Some(approvals), _) => json!(approvals.required),
-                (_, Some(window)) => {
-                    json!({"schedule": window.schedule, "duration": window.duration, "timeZone": window.time_zone})
+            match (&gate.approvals, &gate.window) {
+                (Some(approvals), _) => keys.push(format!("approvals: {}", approvals.required)),
+                (_, Some(it)) => {
+                    windows.push(json!({"schedule": it.schedule, "duration": it.duration, "timeZone": it.time_zone}));
                 }
-                _ => json!(gate.served_in.first().and_then(|source| source.duration)),
-            };
-            keys.push(format!("{}: {value}", gate.name));
+                _ => keys.push(format!("soak: {}", json!(gate.served_in.first().and_then(|source| source.duration)))),
+            }
         }
+        keys.extend((!windows.is_empty()).then(|| format!("window: {}", json!(windows))));
         keys.extend(rules_of(&self.target).approve_configuration.then(|| "approveConfiguration: true".into()));
         keys.join(", ")
     }

@@ -29,6 +29,7 @@ mod sharing;
 mod survey;
 mod tree;
 mod trial;
+mod windows;
 
 pub(super) use config::has_apps;
 pub use config::{Apps, Environment};

@@ -6,7 +6,41 @@ use konfidence_sdk_base::list;
 
 use super::{Expansion, Tree};
 use crate::access::is_read_only;
-use crate::glob;
+use crate::{fields, glob};
+
+/// Returns a sentence about the apps that another tool updates, with the first marked field of each.
+pub(super) fn of_read_only(expansion: &Expansion<'_>, trees: &[&Tree]) -> Option<String> {
+    let mut read_only = Vec::new();
+    for (environment, tree) in expansion.apps.environments.iter().zip(trees) {
+        let own = expansion.stages.iter().filter(|stage| stage.environment.name == environment.name);
+        for stage in own.filter(|stage| is_read_only(&stage.target)) {
+            let marked = stage.target.fields.iter().find(|field| fields::is_marked(field, &tree.files));
+            read_only.extend(marked.map(|field| {
+                format!("{stage} (`{}` in {})", field.path.as_ref().unwrap_or(&field.component), field.file)
+            }));
+        }
+    }
+    (!read_only.is_empty()).then(|| {
+        format!(
+            "these apps are read-only, without gates or rollback, because a comment such as `$imagepolicy` marks \
+             one of their versions for another update tool: {}; to have Konfidence promote an app, remove its \
+             comments, or take the marked versions out of its `fields`",
+            list(&read_only, ", ")
+        )
+    })
+}
+
+/// Returns a sentence about the apps whose releases would lack the version that matters most.
+pub(super) fn of_own_versions(expansion: &Expansion<'_>) -> Option<String> {
+    let is_kept = |app: &&String| expansion.stages.iter().any(|stage| stage.app == **app);
+    let apps: Vec<_> = expansion.without_own_version.iter().filter(is_kept).collect();
+    (!apps.is_empty()).then(|| {
+        format!(
+            "a promotion of these apps would copy their other versions, but not their own: {}; a note says why",
+            list(&apps, ", ")
+        )
+    })
+}
 
 pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
     let Expansion { apps, stages, faulty, .. } = expansion;
@@ -22,15 +56,6 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
                 list(&lacking, ", ")
             ));
         }
-    }
-    let read_only: Vec<_> =
-        stages.iter().filter(|stage| is_read_only(&stage.target)).map(ToString::to_string).collect();
-    if !read_only.is_empty() {
-        remarks.push(format!(
-            "these apps are read-only, without gates or rollback, because a comment such as `$imagepolicy` marks \
-             their versions for another update tool: {}; remove an app's comments to have Konfidence promote it",
-            list(&read_only, ", ")
-        ));
     }
     for entry in &apps.entries {
         let is_known = |name: &&String| {

@@ -142,6 +142,9 @@ impl GateChanges {
         }
         let stage = meanwhile.target.landscape.clone();
         let mut new_rules = Rule::all(after);
+        // The windows of a stage are alternatives. So a further one loosens them, and one fewer tightens them.
+        let is_window = |rule: &Rule<'_>| matches!(rule, Rule::Gate(Gate { window: Some(_), .. }));
+        let keeps_windows = [before, after].into_iter().all(|policy| Rule::all(policy).iter().any(is_window));
         for old in Rule::all(before) {
             let title = old.title();
             let new = new_rules.iter().position(|new| new.title() == title).map(|position| new_rules.remove(position));
@@ -152,7 +155,7 @@ impl GateChanges {
                 }
                 None => format!("{title} is removed from the stage {stage} ({})", old.details()),
             };
-            if new.is_some_and(|new| new.is_as_strict_as(&old)) {
+            if new.map_or(keeps_windows && is_window(&old), |new| new.is_as_strict_as(&old)) {
                 self.tightened.push(sentence);
                 continue;
             }
@@ -164,9 +167,15 @@ impl GateChanges {
                 meanwhile.rollout = before.and_then(|before| before.rollout.clone());
             }
         }
-        self.tightened.extend(
-            new_rules.iter().map(|new| format!("{} is added to the stage {stage}: {}", new.title(), new.details())),
-        );
+        for new in new_rules {
+            let sentence = format!("{} is added to the stage {stage}: {}", new.title(), new.details());
+            if keeps_windows && is_window(&new) {
+                meanwhile.gates.retain(|gate| Rule::Gate(gate) != new);
+                self.loosened.push(sentence);
+            } else {
+                self.tightened.push(sentence);
+            }
+        }
         self.policies.push(PolicyChange { name, before: before.cloned(), meanwhile, after: after.cloned() });
     }
 }

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::entry::AppsEntry;
+use super::entry::{AppsEntry, STAGE};
 use super::survey::builds::Verdict;
-use super::survey::companions;
+use super::survey::coverage;
 use super::survey::entries::Draft;
+use super::survey::replay::Replay;
 use super::{Apps, History, Tree, omissions};
+use crate::fields::discover::plain_name;
 use crate::project::Appliers;
 use crate::project::proposal::{REQUIRE_RUNNING_POD, git_line, scalar};
 use crate::{Remote, fields};
@@ -27,7 +29,7 @@ pub struct Survey {
 
 /// A stage of a proposed file.
 pub struct ProposedStage {
-    /// Its name.
+    /// Its name as the files spell it. The stage of the folder `prod_ring1` is called `prod-ring1`.
     pub name: String,
     /// Its source. `None`: the stage before it.
     pub from: Option<String>,
@@ -58,11 +60,12 @@ impl ProposedStage {
     }
 
     fn line(&self) -> String {
-        let mut keys = Vec::from_iter(self.from.as_ref().map(|source| format!("from: {}", scalar(source))));
+        let mut keys =
+            Vec::from_iter(self.from.as_ref().map(|source| format!("from: {}", scalar(&plain_name(source)))));
         if !self.clusters.is_empty() {
             keys.push(format!("cluster: {}", list(&self.clusters)));
         }
-        format!("  {}: {{{}}}", scalar(&self.name), keys.join(", "))
+        format!("  {}: {{{}}}", scalar(&plain_name(&self.name)), keys.join(", "))
     }
 }
 
@@ -92,6 +95,16 @@ pub(super) fn entry_lines(entry: &AppsEntry) -> Vec<String> {
     lines
 }
 
+/// Gives each stage whose name differs from its spelling in the paths files of its own.
+fn spell_out(entries: &mut [AppsEntry], stages: &[ProposedStage]) {
+    for stage in stages.iter().filter(|stage| plain_name(&stage.name) != stage.name) {
+        for field in entries.iter_mut().flat_map(|entry| &mut entry.fields) {
+            let files = field.file_in.remove(&stage.name).unwrap_or(field.file.replace(STAGE, &stage.name));
+            field.file_in.insert(plain_name(&stage.name), files);
+        }
+    }
+}
+
 impl Survey {
     fn text(&self, stages: &[ProposedStage], entries: &[AppsEntry]) -> String {
         let mut lines = vec![format!("project: {}", scalar(&self.project)), git_line(&self.remote)];
@@ -106,10 +119,13 @@ impl Survey {
     pub fn propose(&self, pattern: &str, stages: &[ProposedStage]) -> Result<Proposal, String> {
         let _parsed = fields::parsed::keep();
         let Draft { mut entries, mut notes, warnings: guesses } = self.draft(pattern, stages)?;
+        spell_out(&mut entries, stages);
         let apps = Apps::parse(&self.text(stages, &entries)).ok_or("no app was found")??;
         let trees = vec![&self.tree; stages.len()];
         let mut expansion = apps.find_in(&trees)?;
         let Verdict { left_out, promotions, mut warnings } = Verdict::of(&expansion, &self.history);
+        let replay = Replay::of(&expansion.stages, &left_out, stages, self);
+        let uncovered = coverage::of_commits(&expansion.stages, &self.tree.files, &self.history);
         expansion.stages.retain(|stage| !left_out.contains(&stage.app));
         for app in left_out {
             match entries.iter().position(|entry| entry.name.as_ref() == Some(&app)) {
@@ -126,7 +142,12 @@ impl Survey {
         let promotable = by_app.filter(|stages| stages.len() > 1).count();
         if promotable > 0 {
             warnings.extend(guesses);
-            warnings.extend(companions::warnings(&expansion.stages, &self.tree.files, &self.history));
+            warnings.extend(omissions::of_read_only(&expansion, &trees));
+            warnings.extend(omissions::of_own_versions(&expansion));
+            warnings.extend(replay.warnings);
+            warnings.extend(coverage::of_generated_files(&expansion.stages, &self.tree.files));
+            warnings.extend(uncovered);
+            notes.extend(replay.unchecked);
         }
         notes.splice(..0, expansion.remarks.iter().cloned().chain(omissions::of(&expansion, &trees)));
         let files = expansion.stages.iter().map(|stage| (stage.app.clone(), fields::files(&stage.target.fields)));

@@ -1,12 +1,34 @@
 //! The form of a project for `konfidence try` (V69).
 
+use konfidence_sdk_base::document;
+use serde_json::{Value, json};
+
 use super::Apps;
 use super::proposal::entry_lines;
 use crate::project::proposal::scalar;
 use crate::project::stages::rules_of;
 use crate::{Files, fields};
 
+/// The Applications of the simulated Argo CD.
+const SIMULATED: &str = "simulated/{app}.{stage}";
+
 impl Apps {
+    /// Returns the same project, in which each entry that names no objects has simulated Applications.
+    pub fn with_simulated_applications(&self) -> Result<Self, String> {
+        let mut file: Value = document::parse(&self.text).map_err(|why| why.to_string())?;
+        // A map of JSON has no order.
+        if file["stages"].is_object() {
+            file["stages"] =
+                self.environments.iter().map(|stage| json!({&stage.name: file["stages"][&stage.name]})).collect();
+        }
+        for entry in file["apps"].as_array_mut().into_iter().flatten() {
+            if entry["argocd"].is_null() && entry["flux"].is_null() {
+                entry["argocd"] = SIMULATED.into();
+            }
+        }
+        Self::parse(&file.to_string()).unwrap_or(Err(String::new()))
+    }
+
     /// Returns the file for a private clone at `url`, with simulated Applications, and an approval in place of each merge.
     pub fn for_trial(&self, url: &str) -> String {
         let mut lines = vec![
@@ -28,9 +50,9 @@ impl Apps {
         lines.push("apps:".into());
         for entry in &self.entries {
             lines.extend(entry_lines(entry));
-            lines.push("  argocd: \"simulated/{app}.{stage}\"".into());
+            lines.push(format!("  argocd: {}", scalar(SIMULATED)));
             lines.extend(entry.changes.iter().map(|url| format!("  changes: {}", scalar(url))));
-            lines.push(format!("  stageSpecific: {}", serde_json::json!(entry.stage_specific)));
+            lines.push(format!("  stageSpecific: {}", json!(entry.stage_specific)));
             lines.push(format!("  skipMissingStages: {}", entry.skip_missing_stages));
         }
         lines.join("\n") + "\n"

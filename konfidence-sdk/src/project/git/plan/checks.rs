@@ -52,11 +52,13 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         let examination = entry.examine_clusters(&expansion, request, &secret, host).await?;
 
         let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
+        let now = entry.promotions().clock().now();
+        summary.extend(apps.environments.iter().flat_map(|stage| stage.describe_windows(now)));
         summary.extend(summary::of_grants(&expansion, request, &record));
         let troubles = examination.findings.iter().filter_map(|finding| finding.as_ref().err());
         summary.extend(troubles.chain(&gates.warnings).map(|why| format!("warning: {why}")));
         let targets: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-        summary.extend(remarks_on_host(&*request.git, &secret, &targets, entry.promotions().clock().now()).await);
+        summary.extend(remarks_on_host(&*request.git, &secret, &targets, now).await);
         let of_apps: Vec<_> = expansion.stages.iter().map(|it| (&*it.environment.name, &it.target)).collect();
         let predecessor = Box::pin(self.predecessor(&*request.git, &secret, &of_apps)).await?;
         summary.extend_from_slice(&predecessor.lines);

@@ -85,7 +85,8 @@ fn v41_v43_a_review_has_the_evidence_of_all_skipped_versions() {
     assert!(!review.is_named_by("3-ok") && review.is_named_by(&review.version));
 
     let seen = fleet.review("web");
-    assert_eq!((&*seen.version, seen.not_examined.len()), ("2-ok", 1));
+    assert_eq!((&*seen.version, seen.not_examined.len()), ("2-ok", 2));
+    assert!(seen.not_examined[1].starts_with("configuration that staging got before this version"));
     fleet.release("prod/web", "1-fix");
     let review = fleet.review("web");
     assert!(review.warnings.iter().any(|it| it.contains("hotfix web 1-fix in prod is lost")), "{review:#?}");

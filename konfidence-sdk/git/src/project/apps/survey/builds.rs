@@ -114,7 +114,7 @@ fn timelines(stages: &[AppStage<'_>], component: &str, history: &History) -> Tim
 }
 
 /// Returns each later stage of an app with its source. Across a gap, that is the nearest earlier stage.
-fn flows<'a>(stages: &'a [AppStage<'a>]) -> impl Iterator<Item = [&'a AppStage<'a>; 2]> {
+pub(super) fn flows<'a>(stages: &'a [AppStage<'a>]) -> impl Iterator<Item = [&'a AppStage<'a>; 2]> {
     stages.windows(2).map(|pair| {
         let name = pair[1].environment.target.flow.as_ref().and_then(|flow| flow.source.as_ref());
         [&pair[1], stages.iter().find(|stage| Some(&stage.environment.name) == name).unwrap_or(&pair[0])]
@@ -156,9 +156,7 @@ impl Verdict {
         let mut guessed = Vec::new();
         for stage in &expansion.apps.environments {
             let Some(source) = stage.target.flow.as_ref().and_then(|flow| flow.source.as_ref()) else { continue };
-            if let Some(contradiction) = votes.contradiction(&stage.name, source) {
-                self.warnings.push(contradiction);
-            } else if !votes.supports(&stage.name, source) {
+            if !votes.supports(&stage.name, source) {
                 guessed.push(format!("{} follows {source}", stage.name));
             }
         }
@@ -190,7 +188,7 @@ impl Verdict {
                 let [target, source] = flow.map(|stage| Build::new(stage, component, timelines));
                 let objection = target.objection_to(&source);
                 if matches!(objection, None | Some(Objection::Doubt(_))) {
-                    promoted += target.timeline.shared_with(source.timeline);
+                    promoted += target.timeline.promotions_from(source.timeline);
                 }
                 own.push(objection);
             }
@@ -207,8 +205,10 @@ impl Verdict {
         for objection in objections {
             match objection {
                 Objection::OwnBuilds(why) | Objection::OwnVersions(why) if promotions == 0 => return Err(why),
-                Objection::OwnBuilds(why) | Objection::OwnVersions(why) | Objection::Doubt(why) => doubts.insert(why),
-            };
+                Objection::OwnBuilds(why) | Objection::Doubt(why) => _ = doubts.insert(why),
+                // The replay says whether that is still so.
+                Objection::OwnVersions(_) => {}
+            }
         }
         if !doubts.is_empty() {
             let doubts = konfidence_sdk_base::first_of(doubts, 2, "; ");

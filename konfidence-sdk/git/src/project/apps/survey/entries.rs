@@ -53,6 +53,17 @@ impl Survey {
         names.filter(|name| rank(name).is_some()).collect()
     }
 
+    /// Returns all stages of `pattern` in their usual order, if one of those is missing between the first of `stages` and the last.
+    pub fn with_skipped_stages(&self, pattern: &str, stages: &[ProposedStage]) -> Option<Vec<String>> {
+        let between = rank(&stages.first()?.name)? + 1..rank(&stages.last()?.name)?;
+        let mut all = self.stages_in(pattern);
+        all.retain(|name| rank(name).is_some_and(|rank| between.contains(&rank)));
+        all.extend(stages.iter().map(|stage| &*stage.name));
+        let mut all: Vec<_> = all.into_iter().map(str::to_owned).collect();
+        all.sort_by_key(|name| rank(name));
+        (all.len() > stages.len()).then_some(all)
+    }
+
     /// Returns a field with the files of `pattern`. If no file is named after prod, that stage gets those without a suffix.
     fn files(&self, pattern: &str, stages: &[ProposedStage]) -> FieldPattern {
         let mut field = FieldPattern { file: pattern.into(), ..FieldPattern::default() };
@@ -88,6 +99,9 @@ impl Survey {
                 app.entry(narrowed(&files.file, &found)).or_default().extend(pins);
             }
         }
+        let doubtful = all_pins(&folders)
+            .next()
+            .and_then(|pin| Some(format!("`{}` in {}", pin.field.path.as_ref()?, pin.field.file)));
         for namesakes in folders.values_mut() {
             namesakes.values_mut().for_each(pins::keep_promotable);
             namesakes.retain(|_, pins| !pins.is_empty());
@@ -97,7 +111,14 @@ impl Survey {
             let place = if files.file.contains(STAGE) { "in" } else { "under a YAML key named after a stage in" };
             let remedy = "pass a pattern with {stage} that matches the files with each stage's image tags, or write \
                 `apps` in konfidence.yaml by hand";
-            return Err(lack.unwrap_or(format!("no version was found {place} {}; {remedy}", files.file)));
+            let example = doubtful.map(|key| {
+                format!(
+                    "no key {place} {} is known to hold an image's or a chart's version; if {key} does, write it \
+                     into `apps` in konfidence.yaml by hand",
+                    files.file
+                )
+            });
+            return Err(lack.or(example).unwrap_or(format!("no version was found {place} {}; {remedy}", files.file)));
         }
         Ok(folders)
     }
@@ -175,12 +196,6 @@ impl Draft {
             self.add(None, fields, Vec::new());
         } else {
             self.notes.push(format!("all versions in these files are promoted together, as the app {project}"));
-            if pins::change_separately(pins) {
-                self.warnings.push(format!(
-                    "the versions in the app {project} usually change in separate commits; \
-                     if they belong to separate apps, add the placeholder {APP} to `file` or `path`"
-                ));
-            }
             self.add(Some(project.into()), pins::fields(files, pins), Vec::new());
         }
     }

@@ -29,11 +29,13 @@ pub(super) struct Edit {
 pub struct History {
     /// By file, the newest first.
     pub(super) edits: BTreeMap<String, Vec<Edit>>,
+    /// The id and the Unix time of each commit, the newest first.
+    commits: Vec<(String, i64)>,
 }
 
 pub(super) fn is_version_key(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
-    !key.ends_with("apiversion") && VERSION_KEYS.iter().any(|ending| key.ends_with(ending))
+    !key.ends_with("apiversion") && key != "resourceversion" && VERSION_KEYS.iter().any(|ending| key.ends_with(ending))
 }
 
 /// Returns the end of a value such as `web:1.2` or `…?ref=v1`. Of a tag with a digest, that is the digest.
@@ -64,7 +66,7 @@ pub(super) fn version_in<'a>(key: &str, value: &'a str) -> Option<&'a str> {
 }
 
 /// Returns the keys and versions in a line of YAML, JSON or `KEY=VALUE`. An item of a list has an empty key.
-pub(super) fn versions_in_line(line: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn versions_in_line(line: &str) -> impl Iterator<Item = (&str, &str)> {
     let code = if line.len() > 500 { "" } else { line.split('#').next().unwrap_or_default().trim_ascii() };
     code.split([',', '{', '}']).filter_map(|part| {
         let (key, value) = match part.split_once(": ") {
@@ -79,11 +81,18 @@ pub(super) fn versions_in_line(line: &str) -> impl Iterator<Item = (&str, &str)>
     })
 }
 
+/// Returns the key that the line of a field has. `None`: it may have any.
+pub(super) fn key_of(field: &GitField) -> Option<String> {
+    match field.path.as_deref().and_then(path::parse)?.pop()? {
+        path::Segment::Key(key) if !fields::is_git_ref(field) => Some(key),
+        _ => None,
+    }
+}
+
 impl History {
-    /// Reads the output of `git log --format=%H --patch --unified=0 --no-prefix`.
+    /// Reads the output of `git log --format=%h:%ct --patch --unified=0 --no-prefix`.
     pub fn parse(log: &str) -> Self {
         let mut history = Self::default();
-        let mut age = 0;
         let mut file = "";
         let mut hunk = Vec::new();
         for line in log.lines().chain([""]) {
@@ -93,10 +102,12 @@ impl History {
                 hunk.push(line);
             } else {
                 if (2..=MAX_HUNK).contains(&hunk.len()) {
-                    history.add_hunk(file, age, &hunk);
+                    history.add_hunk(file, history.commits.len(), &hunk);
                 }
                 hunk.clear();
-                age += usize::from(!line.is_empty() && !line.contains(' '));
+                if let Some((id, time)) = line.split_once(':').filter(|_| !line.contains(' ')) {
+                    history.commits.push((id.into(), time.parse().unwrap_or_default()));
+                }
             }
         }
         history
@@ -120,16 +131,18 @@ impl History {
         self.edits.contains_key(file)
     }
 
+    /// Returns the id and the time of the commit with this age.
+    pub(super) fn commit(&self, age: usize) -> (&str, i64) {
+        self.commits.get(age.wrapping_sub(1)).map_or(("", i64::MIN), |(id, time)| (id, *time))
+    }
+
     pub(super) fn of_file(&self, file: &str) -> &[Edit] {
         self.edits.get(file).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the edits that have led to the present `value` of a field, the newest first.
     pub(super) fn of_field(&self, field: &GitField, value: &str) -> Vec<&Edit> {
-        let key = match field.path.as_deref().and_then(path::parse).and_then(|mut segments| segments.pop()) {
-            Some(path::Segment::Key(key)) if !fields::is_git_ref(field) => Some(key),
-            _ => None,
-        };
+        let key = key_of(field);
         let mut edits = Vec::<&Edit>::new();
         for edit in self.of_file(&field.file).iter().filter(|edit| key.as_ref().is_none_or(|key| *key == edit.key)) {
             let is_previous = match edits.last() {
@@ -185,6 +198,11 @@ impl Timeline {
     /// Counts the arrivals that `other` has had too.
     pub(super) fn shared_with(&self, other: &Self) -> usize {
         self.arrivals().filter(|version| other.has(version)).count()
+    }
+
+    /// Counts the arrivals that `other` has had too, and has not got in the same commit.
+    pub(super) fn promotions_from(&self, other: &Self) -> usize {
+        self.arrivals().filter(|version| other.0.get(*version).is_some_and(|age| *age != self.0[*version])).count()
     }
 
     /// Counts the arrivals that `other` had in an earlier commit.

@@ -9,14 +9,16 @@
 //! | `siblings`, `layouts` | the files that differ only in their stage, and the patterns that cover them |
 //! | `pins`, `entries` | the values that pin a version, and the entries of `apps` for one pattern |
 //! | `builds` | the apps that have nothing to promote |
-//! | `companions` | the versions that a promotion would leave behind |
+//! | `replay` | where the team's own releases differ from what the proposed file would do |
+//! | `coverage` | the generated files, and the commits that no field covers |
 
 pub(super) mod builds;
-pub(super) mod companions;
+pub(super) mod coverage;
 pub(super) mod entries;
 pub(super) mod history;
 pub(super) mod layouts;
 mod pins;
+pub(super) mod replay;
 mod siblings;
 mod stages;
 #[cfg(test)]

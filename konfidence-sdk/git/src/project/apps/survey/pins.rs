@@ -134,13 +134,6 @@ pub(super) fn move_together<'a>(commits_of_each: impl Iterator<Item = &'a BTreeS
     (all.len() >= MIN_CHANGES).then_some(changing.len() > 1 && 4 * joint >= 3 * all.len())
 }
 
-/// Returns whether several versions of the first stage change, and mostly in different commits.
-pub(super) fn change_separately(pins: &[&Pin<'_>]) -> bool {
-    let changing = pins.iter().filter(|pin| pin.stage == pins[0].stage && pin.edits.len() >= MIN_CHANGES);
-    let commits: Vec<BTreeSet<_>> = changing.map(|pin| pin.edits.iter().map(|edit| edit.age).collect()).collect();
-    commits.len() > 1 && move_together(commits.iter()) == Some(false)
-}
-
 /// Returns fields with `{app}` in their paths, unless the versions belong to one app.
 pub(super) fn fields_by_key(files: &FieldPattern, pins: &[&Pin<'_>]) -> Option<Vec<FieldPattern>> {
     let mut commits = BTreeMap::<_, BTreeSet<_>>::new();

@@ -34,7 +34,9 @@ fn templates(file: &str) -> BTreeSet<(String, &str)> {
         names.insert(stem.trim_start_matches("values-").trim_end_matches("-values"));
         names.extend(part.strip_prefix("values.").and_then(|rest| Some(rest.split_once('.')?.0)));
     }
-    names.retain(|name| !words(name).any(|word| NO_STAGES.contains(&word)) && require_name("", name).is_ok());
+    names.retain(|name| {
+        !words(name).any(|word| NO_STAGES.contains(&word)) && require_name("", &name.replace('_', "-")).is_ok()
+    });
     let mut templates = BTreeSet::new();
     for name in names {
         let mut everywhere = file.to_owned();

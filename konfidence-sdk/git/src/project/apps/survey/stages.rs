@@ -82,24 +82,6 @@ impl Votes<'_> {
         })
     }
 
-    /// Returns how the history contradicts that `stage` follows `source`, if it does.
-    pub(super) fn contradiction(&self, stage: &str, source: &str) -> Option<String> {
-        if self.is_after(source, stage) {
-            return Some(format!(
-                "in the git history, the stage {stage} usually gets a version before its source {source} does; \
-                 check the order in --stages"
-            ));
-        }
-        let changes = self.sum(stage, source, |own, _| own.arrivals().count());
-        let shared = self.sum(stage, source, Timeline::shared_with);
-        (changes >= MIN_CHANGES && 4 * shared < 3 * changes).then(|| {
-            format!(
-                "only {shared} of the last {changes} versions in the stage {stage} also appeared in {source}; \
-                 check that {source} is the right source, or set another with --from"
-            )
-        })
-    }
-
     /// Returns whether the names or enough promotions show that `stage` follows `source`.
     pub(super) fn supports(&self, stage: &str, source: &str) -> bool {
         let is_usual_order = rank(source).zip(rank(stage)).is_some_and(|(earlier, later)| earlier < later);
