@@ -163,7 +163,7 @@ konfidence dev --listen 127.0.0.1:0 --console off --simulate-git --git-plain --g
 trap 'kill %1; cat ~/log' EXIT
 until grep -q ^ready ~/log; do kill -0 %1; sleep 0.1; done
 konfidence init '{stage}/{app}.yaml' --stages dev,prod_ring1 --project shop
-konfidence setup --yes
+konfidence setup --yes; [ -z "$(konfidence status |& grep note)" ]
 sed -i s/v1/v2/ dev/cart.yaml; git commit -qam release; git push -q
 until konfidence diff --to prod-ring1 -n shop | grep 'v1 → v2'; do ((SECONDS < 600)); sleep 1; done
 $(konfidence diff --to prod-ring1 -n shop | tail -n 1) --wait
@@ -189,7 +189,7 @@ konfidence init | grep -F "6 apps in dev, qa, prod (2 promotions in the history,
 konfidence try | grep -F "konfidence try '{stage}/{app}.yaml' --stages dev,qa,prod"
 git clone -q --depth 1 "file://$PWD" ~/shallow; (cd ~/shallow; konfidence init |& grep 'shallow clone of depth 1')
 konfidence init '{stage}/{app}.yaml' --from dev=prod |& grep 'comes before dev'
-konfidence init '{stage}/{app}.yaml' 2>&1 | xargs -d '\n' | grep 'will skip qa; .* --stages dev,qa,prod'
+konfidence init '{stage}/{app}.yaml' --project a |& grep 'will skip qa; .* --project a .* --stages dev,qa,prod'
 : >konfidence.yaml; konfidence setup |& grep 'konfidence.yaml is empty'; rm konfidence.yaml
 konfidence init '{stage}/{app}.yaml' --stages dev,qa,prod --from prod=dev
 sed -i 's/from: dev/&, approvals: 2, checks: [{name: errors, for: 1m, prometheus: {server: main, query: up, max: 1}}]/' konfidence.yaml

@@ -138,8 +138,14 @@ impl Setup {
         }
         let shown = self.file.display().to_string();
         if !self.file.exists() {
+            let has_config = self.file.with_file_name(FILE).exists();
+            let hint = if has_config {
+                format!("; to promote through git, {FILE} needs the key `git`")
+            } else {
+                String::new()
+            };
             return Err(Failure::NotFound(format!(
-                "{shown} does not exist: run `konfidence init` first, or name the file"
+                "{shown} does not exist: run `konfidence init` first, or name the file{hint}"
             )));
         }
         let mut objects = Object::parse_all(&manifest::read_text(&self.file)?, &shown)?;

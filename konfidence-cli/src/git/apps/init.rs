@@ -70,7 +70,7 @@ pub(super) fn survey(checkout: &Checkout, remote: Remote, pattern: Option<&str>)
 
 /// Returns the proposal for a pattern. If that has no app, prints the reasons and fails.
 ///
-/// `with_defaults` is the subcommand, if its user has named no stages.
+/// `with_defaults` is the subcommand with its other options, if its user has named no stages.
 pub(super) fn propose(
     survey: &Survey,
     pattern: &str,
@@ -143,7 +143,11 @@ pub(crate) fn run(
     if let Some(project) = project {
         survey.project = project.into();
     }
-    let mut proposal = propose(&survey, pattern, stages, has_default_stages.then_some("init --force"))?;
+    let clusters =
+        stages.iter().flat_map(|it| it.clusters.iter().map(|cluster| format!(" --cluster {}={cluster}", it.name)));
+    let options: String = project.map(|name| format!(" --project {name}")).into_iter().chain(clusters).collect();
+    let mut proposal =
+        propose(&survey, pattern, stages, has_default_stages.then_some(&format!("init --force{options}")))?;
     if stages.iter().all(|stage| stage.clusters.is_empty()) {
         proposal.notes.extend(survey.hint_on_clusters(&proposal));
     }

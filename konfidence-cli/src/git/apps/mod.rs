@@ -83,6 +83,7 @@ async fn lost_by_controllers(cluster: &Cluster, apps: &Apps) -> Result<Vec<Strin
 /// Returns which apps are new or gone in the work tree, if this is the project's checkout. A reader of the status has no token.
 pub(crate) async fn notes_on_checkout(cluster: &Cluster) -> Option<Vec<String>> {
     let apps = in_file(Path::new(FILE)).ok()?.filter(|apps| apps.project.name == cluster.namespace)?;
+    let apps = setup::simulated(cluster, &apps).await.ok()?.unwrap_or(apps);
     let branch = &apps.environments[0].target.branch;
     let checkout =
         Checkout::here().ok().filter(|_| apps.environments.iter().all(|stage| stage.target.branch == *branch))?;

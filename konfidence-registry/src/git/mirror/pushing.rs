@@ -90,7 +90,9 @@ impl Mirror {
     pub(in crate::git) async fn push(&mut self, commits: &[Commit], asked: Instant) -> Result<Vec<String>, GitError> {
         let Some(Commit { parent, new_branch, .. }) = commits.first() else { return Ok(Vec::new()) };
         let is_new = new_branch.is_some();
-        if !is_new && self.known_head(asked).is_some_and(|head| head != *parent) {
+        // A commit that has come too late for its round has lost against our own push, which the host need not confirm.
+        let is_late = self.head.iter().flat_map(|(_, head)| self.own_commits(head)).any(|own| own.parent == *parent);
+        if !is_new && (is_late || self.known_head(asked).is_some_and(|head| head != *parent)) {
             return Ok(Vec::new());
         }
         let mut ids = self.store(commits, parent).await?;

@@ -88,6 +88,7 @@ async fn v89_a_round_is_one_push_that_need_not_be_read_back() {
         assert_eq!(git.read(remote, id, &paths).await.unwrap().into_values().collect::<String>(), expected);
     }
     assert_eq!(git.head(remote, Duration::from_mins(1)).await.unwrap(), ids[1]);
+    assert_eq!(git.push(remote, &commits[0]).await, Ok(None), "a late commit is not sent");
     origin.shell("mv gone .git");
     assert_eq!(origin.history(Some(&first), false).await, (HistoryStart::Since, "2".into()));
 }

@@ -57,7 +57,7 @@ pub(super) use stage_entry;
 
 /// Reads `approval`, which is easily mistaken for `approvals`.
 pub(super) fn read_approval<'de, D: Deserializer<'de>>(from: D) -> Result<Option<bool>, D::Error> {
-    let why = "`approval` is true or false; to require several people, write `approvals: 2` in a project with `apps`";
+    let why = "`approval` is true or false; to require several people, write `approvals: 2` in a project with `apps`,";
     Option::deserialize(from).map_err(|_| D::Error::custom(why))
 }
 

@@ -74,8 +74,7 @@ stage_entry!(AppsStage {
 
 /// Reads `approvals`. It refuses an empty value, which would otherwise mean no gate.
 fn read_approvals<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<i32>, D::Error> {
-    let why =
-        "`approvals` is the number of people who have to approve; write `approvals: 2`, or `approval: true` for one";
+    let why = "`approvals` is the number of people who have to approve; write `approvals: 2`, or `approval: true` for one and `approval: false` for none,";
     i32::deserialize(from).map(Some).map_err(|_| serde::de::Error::custom(why))
 }
 

@@ -1,10 +1,10 @@
 //! The `konfidence.yaml` that `konfidence init PATTERN` proposes for a checkout.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::entry::{AppsEntry, STAGE};
+use super::entry::{AppsEntry, FieldPattern, STAGE};
 use super::survey::builds::Verdict;
 use super::survey::coverage;
 use super::survey::entries::Draft;
@@ -76,14 +76,17 @@ fn list<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
     }
 }
 
+/// Returns a field as one line of YAML.
+pub(super) fn field_line(field: &FieldPattern) -> String {
+    let field = json!(field);
+    let keys = ["file", "fileIn", "document", "path", "value", "image", "revert"];
+    let present = keys.into_iter().filter(|key| !field[key].is_null());
+    format!("{{{}}}", present.map(|key| format!("{key}: {}", field[key])).collect::<Vec<_>>().join(", "))
+}
+
 /// Returns the lines with an entry's `fields`, `name` and `except`.
 pub(super) fn entry_lines(entry: &AppsEntry) -> Vec<String> {
-    let maps = entry.fields.iter().map(|field| {
-        let field = json!(field);
-        let keys = ["file", "fileIn", "document", "path", "value", "image", "revert"];
-        let present = keys.into_iter().filter(|key| !field[key].is_null());
-        format!("{{{}}}", present.map(|key| format!("{key}: {}", field[key])).collect::<Vec<_>>().join(", "))
-    });
+    let maps = entry.fields.iter().map(field_line);
     let mut lines = match &maps.collect::<Vec<_>>()[..] {
         [one] => vec![format!("- fields: [{one}]")],
         several => ["- fields:".into()].into_iter().chain(several.iter().map(|map| format!("  - {map}"))).collect(),
@@ -95,14 +98,22 @@ pub(super) fn entry_lines(entry: &AppsEntry) -> Vec<String> {
     lines
 }
 
-/// Gives each stage whose name differs from its spelling in the paths files of its own.
-fn spell_out(entries: &mut [AppsEntry], stages: &[ProposedStage]) {
-    for stage in stages.iter().filter(|stage| plain_name(&stage.name) != stage.name) {
-        for field in entries.iter_mut().flat_map(|entry| &mut entry.fields) {
-            let files = field.file_in.remove(&stage.name).unwrap_or(field.file.replace(STAGE, &stage.name));
-            field.file_in.insert(plain_name(&stage.name), files);
+/// Gives each stage whose name differs from its spelling in the paths files of its own. Returns a note about each.
+fn spell_out(entries: &mut [AppsEntry], stages: &[ProposedStage]) -> Result<Vec<String>, String> {
+    let (mut notes, mut names) = (Vec::new(), BTreeSet::new());
+    for (spelling, name) in stages.iter().map(|stage| (&stage.name, plain_name(&stage.name))) {
+        if !names.insert(name.clone()) {
+            return Err(format!("two stages would both be named {name}; take one of them out of --stages"));
+        }
+        if name != *spelling {
+            for field in entries.iter_mut().flat_map(|entry| &mut entry.fields) {
+                let files = field.file_in.remove(spelling).unwrap_or(field.file.replace(STAGE, spelling));
+                field.file_in.insert(name.clone(), files);
+            }
+            notes.push(format!("the stage {spelling} is named {name}, because its name has to be valid in Kubernetes"));
         }
     }
+    Ok(notes)
 }
 
 impl Survey {
@@ -119,7 +130,7 @@ impl Survey {
     pub fn propose(&self, pattern: &str, stages: &[ProposedStage]) -> Result<Proposal, String> {
         let _parsed = fields::parsed::keep();
         let Draft { mut entries, mut notes, warnings: guesses } = self.draft(pattern, stages)?;
-        spell_out(&mut entries, stages);
+        notes.extend(spell_out(&mut entries, stages)?);
         let apps = Apps::parse(&self.text(stages, &entries)).ok_or("no app was found")??;
         let trees = vec![&self.tree; stages.len()];
         let mut expansion = apps.find_in(&trees)?;

@@ -9,9 +9,6 @@ use crate::project::proposal::scalar;
 use crate::project::stages::rules_of;
 use crate::{Files, fields};
 
-/// The Applications of the simulated Argo CD.
-const SIMULATED: &str = "simulated/{app}.{stage}";
-
 impl Apps {
     /// Returns the same project, in which each entry that names no objects has simulated Applications.
     pub fn with_simulated_applications(&self) -> Result<Self, String> {
@@ -23,7 +20,7 @@ impl Apps {
         }
         for entry in file["apps"].as_array_mut().into_iter().flatten() {
             if entry["argocd"].is_null() && entry["flux"].is_null() {
-                entry["argocd"] = SIMULATED.into();
+                entry["argocd"] = format!("simulated/{}.{{app}}.{{stage}}", self.project.name).into();
             }
         }
         Self::parse(&file.to_string()).unwrap_or(Err(String::new()))
@@ -50,7 +47,7 @@ impl Apps {
         lines.push("apps:".into());
         for entry in &self.entries {
             lines.extend(entry_lines(entry));
-            lines.push(format!("  argocd: {}", scalar(SIMULATED)));
+            lines.push("  argocd: \"simulated/{app}.{stage}\"".into());
             lines.extend(entry.changes.iter().map(|url| format!("  changes: {}", scalar(url))));
             lines.push(format!("  stageSpecific: {}", json!(entry.stage_specific)));
             lines.push(format!("  skipMissingStages: {}", entry.skip_missing_stages));

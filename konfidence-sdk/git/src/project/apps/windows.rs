@@ -126,7 +126,7 @@ fn describe(subject: &str, window: &Window, now: Timestamp) -> Option<Vec<String
     lines.extend(openings.windows(2).any(|pair| pair[1].duration_since(pair[0]) < duration).then(|| {
         format!(
             "warning: the openings of {subject} overlap: it opens at every time that `{}` matches, and stays open for \
-             {} after the last of them; let the schedule name only the beginning, as `0 9 * * MON-FRI` does",
+             {} after the last of them; let the schedule name only the beginning, as `0 9 * * MON-FRI` does, or shorten the duration",
             window.schedule, window.duration
         )
     }));

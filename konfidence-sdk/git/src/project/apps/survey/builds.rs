@@ -80,7 +80,7 @@ impl<'a> Build<'a> {
         if changes >= MIN_CHANGES && 3 * shared < changes {
             let why = format!(
                 "of the last {changes} versions in the stage {stage}, {shared} also appeared in \
-                 its source {earlier}"
+                 its source {earlier}; if {stage} follows another stage, name that with --from"
             );
             return Some(Objection::OwnVersions(why));
         }

@@ -9,7 +9,7 @@
 //! | `siblings`, `layouts` | the files that differ only in their stage, and the patterns that cover them |
 //! | `pins`, `entries` | the values that pin a version, and the entries of `apps` for one pattern |
 //! | `builds` | the apps that have nothing to promote |
-//! | `replay` | where the team's own releases differ from what the proposed file would do |
+//! | `replay`, `splitting` | where the team's own releases differ from what the proposed file would do, and the entries that split an app |
 //! | `coverage` | the generated files, and the commits that no field covers |
 
 pub(super) mod builds;
@@ -20,6 +20,7 @@ pub(super) mod layouts;
 mod pins;
 pub(super) mod replay;
 mod siblings;
+mod splitting;
 mod stages;
 #[cfg(test)]
 mod tests;

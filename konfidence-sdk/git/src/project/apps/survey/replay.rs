@@ -9,6 +9,7 @@ use konfidence_sdk_base::first_of;
 use super::builds::flows;
 use super::history::{Edit, History, bare, key_of, versions_in_line};
 use super::siblings::may_be_deployed;
+use super::splitting;
 use super::stages::rank;
 use crate::fields::{self, discover::plain_name};
 use crate::glob::{APP, replace_word};
@@ -66,7 +67,8 @@ impl<'a> Track<'a> {
 
 /// An app in one stage and in its source.
 struct Flow<'a> {
-    stage: &'a AppStage<'a>,
+    /// The app in all its stages.
+    app: &'a [AppStage<'a>],
     /// The names of the stage and of the source, as the files spell them.
     names: [&'a str; 2],
     own: Vec<Track<'a>>,
@@ -79,7 +81,7 @@ impl Flow<'_> {
     }
 
     fn with_placeholders(&self, text: &str) -> String {
-        replace_word(&replace_word(text, &self.stage.app, APP), self.names[0], STAGE)
+        replace_word(&replace_word(text, &self.app[0].app, APP), self.names[0], STAGE)
     }
 
     /// Returns how the fields of the release with this age differ from a promotion.
@@ -127,46 +129,19 @@ impl Flow<'_> {
         is_copy || earlier.next().is_some() || (!is_joint && has_it())
     }
 
-    /// Returns an entry of `apps` that makes each component an app.
-    fn separate_entry(&self) -> String {
-        let entry = |component: &str, placeholder: &str| {
-            let own = self.stage.target.fields.iter().filter(|field| field.component == component);
-            let maps = own.map(|field| {
-                let keys =
-                    [("file", Some(&field.file)), ("path", field.path.as_ref()), ("value", field.value.as_ref())];
-                let keys = keys.into_iter().filter_map(|(key, text)| {
-                    let text = replace_word(&replace_word(text?, component, placeholder), self.names[0], STAGE);
-                    Some(format!("{key}: {}", serde_json::json!(text)))
-                });
-                format!("{{{}}}", keys.collect::<Vec<_>>().join(", "))
-            });
-            format!("fields: [{}]", maps.collect::<Vec<_>>().join(", "))
-        };
-        let components = self.stage.versions.keys();
-        let shared: BTreeSet<_> = components.clone().map(|component| entry(component, APP)).collect();
-        match shared.first() {
-            Some(one) if shared.len() == 1 => format!("`- {one}`"),
-            _ => first_of(
-                components.map(|name| format!("`- {{name: {name}, {}}}`", entry(name, name))),
-                MAX_NAMED,
-                " and ",
-            ),
-        }
-    }
-
     fn warning(&self, cause: &Cause, apps: &BTreeSet<&str>, commit: &str) -> String {
         let ([stage, source], apps) = (self.names, first_of(apps, MAX_NAMED, ", "));
         match cause {
             Cause::SomeFields => format!(
                 "{apps} seems to be several apps: its last two releases to {stage}, such as commit {commit}, took only \
-                 some of the versions that {source} had, but Konfidence would promote them all; to split it, take it \
-                 out of its entry in `apps`, and add {}",
-                self.separate_entry()
+                 some of the versions that {source} had, but Konfidence would promote them all; to split it, add it \
+                 to `except` in its entry in `apps`, or delete that entry if it has no other app, and add {}",
+                splitting::entries(self.app)
             ),
             Cause::OwnBuild => format!(
                 "{stage} seems to have its own builds of {apps}: the last two releases there, such as commit {commit}, \
-                 brought versions that {source} did not have; name the right source with --from, or leave out the \
-                 stage or the app"
+                 brought versions that {source} did not have; unless those were hotfixes, name the right source with \
+                 --from, or leave out the stage or the app"
             ),
             Cause::BothStages => format!(
                 "the last two releases of {apps} to {stage}, such as commit {commit}, changed {source} in the same \
@@ -227,8 +202,8 @@ impl Replay {
             &**given.iter().map(|it| &it.name).find(|spelling| plain_name(spelling) == *name).unwrap_or(name)
         };
         let apps = stages.chunk_by(|one, other| one.app == other.app).filter(|app| !left_out.contains(&app[0].app));
-        let all = apps.flat_map(flows).map(|[stage, source]| Flow {
-            stage,
+        let all = apps.flat_map(|app| flows(app).map(move |flow| (app, flow))).map(|(app, [stage, source])| Flow {
+            app,
             names: [stage, source].map(spelling),
             own: Track::all(stage, history),
             source: Track::all(source, history),
@@ -243,7 +218,7 @@ impl Replay {
         let mut in_recent = BTreeMap::<_, BTreeSet<_>>::new();
         let mut checked = BTreeMap::<_, bool>::new();
         for flow in &all {
-            let app = &*flow.stage.app;
+            let app = &*flow.app[0].app;
             let mut newest = Vec::new();
             for (position, age) in flow.releases().into_iter().enumerate() {
                 if position >= 2 && age > oldest_recent {

@@ -135,7 +135,10 @@ fn v66_an_app_with_nothing_to_promote_is_left_out() {
             "image: r.io/web:STAGE-NUMBER",
             "each stage uses image tags that contain its own name, such as dev-14 and prod-14",
         ),
-        ("image: r.io/web:OWN.NUMBER", "of the last 4 versions in the stage prod, 0 also appeared in its source dev"),
+        (
+            "image: r.io/web:OWN.NUMBER",
+            "of the last 4 versions in the stage prod, 0 also appeared in its source dev; if prod follows another stage, name that with --from",
+        ),
         (
             "image: r.io/web:latest",
             "all stages of the app use a floating tag (`latest`), which identifies no particular build",
@@ -247,6 +250,20 @@ fn v67_two_releases_that_differ_for_one_cause_get_a_warning() {
     assert_eq!((joint.promotions, joint.notes.len()), (1, 0));
     let young = history("dev.a=2, prod.a=2").propose("{app}/{stage}.yaml", &stages()).unwrap();
     assert!(young.notes[0].starts_with("1 of 1 apps could not be checked"));
+}
+
+#[test]
+fn v67_the_entry_that_splits_an_app_covers_all_its_stages() {
+    let mut survey = history("dev.b=2, dev.a=2, prod.a=2, dev.a=3, prod.a=3");
+    let (text, edits) = (survey.tree.files.remove("web/prod.yaml"), survey.history.edits.remove("web/prod.yaml"));
+    survey.tree.files.insert("web/prod_1.yaml".into(), text.unwrap());
+    survey.history.edits.insert("web/prod_1.yaml".into(), edits.unwrap());
+    let proposal = survey.propose("{app}/{stage}.yaml", &["dev", "prod_1"].map(ProposedStage::new)).unwrap();
+    let entry = proposal.warnings[0].rsplit('`').nth(1).unwrap();
+    let split =
+        Apps::parse(&format!("{}apps:\n{entry}", proposal.text.split("apps:").next().unwrap())).unwrap().unwrap();
+    let table = split.expand(&[("main".into(), survey.tree)].into()).unwrap().table();
+    assert_eq!(table, [["a", "3.0.97", "3.0.97"], ["b", "2.0.98", "1.0.98"]]);
 }
 
 #[test]
