@@ -287,9 +287,7 @@ impl Init {
             }
             _ => {}
         }
-        for stage in &self.stages {
-            name::namespace(stage).map_err(|why| Failure::Usage(format!("--stages {stage}: {why}")))?;
-        }
+        require_valid_names(&self.stages)?;
         if let Some(registry) = self.registry.as_ref().filter(|_| !self.git.is_empty()) {
             return crate::git::init::run(&self.git, &self.observe, self.project.as_deref(), registry);
         }
@@ -380,6 +378,12 @@ fn list_patterns() -> Result<(), Failure> {
          to have Konfidence deploy this folder, --registry is required"
             .into(),
     ))
+}
+
+/// Refuses the name of a folder such as `prod_ring1`, which only a pattern of apps can use.
+fn require_valid_names(stages: &[String]) -> Result<(), Failure> {
+    let check = |stage: &String| name::namespace(stage).map_err(|why| format!("--stages {stage}: {why}"));
+    stages.iter().try_for_each(|stage| check(stage).map(drop)).map_err(Failure::Usage)
 }
 
 /// Returns whether `path` is a file that names all stages, and so may have the versions of each.

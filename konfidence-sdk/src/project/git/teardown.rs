@@ -96,13 +96,15 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         for (namespace, stage) in &stages {
             for target in entry.store.list_live(&Query::<DeploymentTarget>::within(namespace)).await?.items {
                 let app = target.name_any();
-                summary.extend(open_pull_request(&target).map(|(page, goes_back)| match goes_back {
-                    true => format!(
+                let Some((page, goes_back)) = open_pull_request(&target) else { continue };
+                summary.push(if goes_back {
+                    format!(
                         "warning: teardown closes the pull request {page}, which is a revert or a rollback of \
                          {stage}/{app}; merge it first, or the bad version stays"
-                    ),
-                    false => format!("teardown closes the pull request {page}, which is a release of {stage}/{app}"),
-                }));
+                    )
+                } else {
+                    format!("teardown closes the pull request {page}, which is a release of {stage}/{app}")
+                });
             }
         }
         summary.extend(stages.keys().map(|name| format!("teardown deletes the namespace {name}")));

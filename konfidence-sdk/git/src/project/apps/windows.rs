@@ -16,7 +16,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::Environment;
 
-/// The limit of a StagePolicy.
+/// The longest window that a policy may have.
 const MAX_DURATION: GoDuration = GoDuration::from_secs(744 * 3600);
 const MAX_WINDOWS: usize = 8;
 /// Number of a window's next openings that are examined for an overlap.

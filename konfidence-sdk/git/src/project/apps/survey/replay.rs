@@ -211,7 +211,7 @@ impl Replay {
         let all: Vec<_> = all.collect();
         let others = other_edits(stages, survey);
         let recent: BTreeSet<_> = all.iter().flat_map(Flow::releases).collect();
-        let oldest_recent = recent.into_iter().take(RECENT).last().unwrap_or_default();
+        let oldest_recent = recent.into_iter().take(RECENT).next_back().unwrap_or_default();
 
         // For each cause and its subject: the newest commit that shows it with its flow, and all apps.
         let mut found = BTreeMap::<_, (usize, &Flow<'_>, BTreeSet<&str>)>::new();
