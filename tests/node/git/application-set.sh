@@ -26,7 +26,7 @@ publish_chart 1.1.0 crashes
 publish_chart 1.2.0 v2
 publish_chart 1.3.0 v2
 repository "$project"
-trap '[ $? = 0 ] || konfidence status -n "$project"' EXIT
+trap '[ $? = 0 ] || konfidence status -n "$project"; jobs -p | xargs -r kill' EXIT
 for stage in "${stages[@]}"; do
     mkdir -p "sets/web/$stage"
     namespace "$stage"
@@ -60,6 +60,11 @@ END
 publish
 for stage in "${stages[@]}"; do argocd_applies "$project-parent-$stage" "sets/web/$stage" argocd | kubectl apply -f -; done
 for stage in "${stages[@]}"; do await '^v1$' answer "$stage"; done
+
+# This stands in for a webhook. Konfidence refreshes only what it observes, and a parent's own poll can take over five minutes.
+while sleep 5; do
+    kubectl -n argocd annotate --overwrite application "$project"-parent-{dev,prod} argocd.argoproj.io/refresh=normal || true
+done &>/dev/null &
 
 step "the set-up finds the generated Applications"
 setup | tee /dev/stderr | grep "dev/web is applied by Application/argocd/$project-dev-eu"
