@@ -69,7 +69,9 @@ fn revisions(view: &View) -> BTreeSet<String> {
         return BTreeSet::new();
     };
     let revisions = view.observed.iter().flat_map(|object| {
-        let is_open = !release.fetched_by.contains(&object.name.to_string());
+        // A version that only a status shows has to be in the object's present commit too (V94).
+        let is_open =
+            !release.fetched_by.contains(&object.name.to_string()) || release.seen_in.values().any(BTreeSet::is_empty);
         let synced = object.synced_revision(&view.target).filter(|_| object.name.kind == Kind::Application);
         let hydrated = object.body.as_ref().and_then(|body| argocd::failed_hydration(body)?["drySHA"].as_str());
         [object.revision(&view.target).filter(|_| is_open), synced, hydrated]

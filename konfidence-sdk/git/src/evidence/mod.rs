@@ -141,6 +141,7 @@ impl<'a> ReleaseCheck<'a> {
             let (mut rows, seen_in) = images::rows(self, component, &own);
             if rows.is_empty() && component.is_changed {
                 rows = statuses::rows(self, component, &own);
+                rows.extend(statuses::moved_on(self, component, &own, &rows));
                 // An earlier release of Konfidence may have taken a parent's sync for proof.
                 rows.retain(|row| !self.has_run() || row.is_unconfirmable);
             }

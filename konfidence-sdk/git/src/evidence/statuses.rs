@@ -29,6 +29,28 @@ pub(super) fn rows(check: &ReleaseCheck<'_>, component: &Component<'_>, observed
     rows.into_iter().map(|row| row.about(component)).collect()
 }
 
+/// Returns a row if a status has shown the version before, and is now about another one (V94). `shown` are its present rows.
+///
+/// An applier may get the next version before we have read that commit. Its health then says nothing about this release.
+pub(super) fn moved_on(
+    check: &ReleaseCheck<'_>,
+    component: &Component<'_>,
+    observed: &[&Observed],
+    shown: &[Row],
+) -> Option<Row> {
+    let was_shown = check.release.seen_in.get(component.name).is_some_and(BTreeSet::is_empty);
+    let has_other_commit = |object: &&&Observed| {
+        let is_ours = |commit: &&str| !matches!(check.revisions.and_then(|all| all.get(*commit)), Some(None));
+        check.release.fetched_by.contains(&object.name.to_string())
+            && object.revision(check.target).filter(is_ours).is_some_and(|commit| !check.has_values(commit))
+    };
+    // The images of a hook disappear with it, so only a chart has to stay in sight.
+    let is_gone = shown.is_empty() && component.image.is_none();
+    let object = observed.iter().find(has_other_commit).or(observed.first().filter(|_| is_gone))?;
+    let text = format!("{} is no longer known to have {}", object.name, component.label());
+    was_shown.then(|| Row::applier(State::Old, text))
+}
+
 pub(super) fn applied(object: &Observed, component: &Component<'_>) -> Row {
     Row::applier(State::Running, format!("{} has applied {}", object.name, component.label()))
 }

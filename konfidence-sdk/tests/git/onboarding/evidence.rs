@@ -100,6 +100,50 @@ fn v79_a_parent_holds_a_chart_until_an_approval_or_a_set_up() {
     });
 }
 
+#[test]
+fn v94_the_health_of_the_next_chart_confirms_no_earlier_one() {
+    /// An Application that renders the chart which its folder names.
+    fn in_folder(team: &Team<'_>) -> Vec<Value> {
+        let of_stage = |pair: &[Value]| {
+            let mut application = pair[0].clone();
+            application["status"]["resources"] = json!([]);
+            application["status"]["health"] = pair[1]["status"]["health"].clone();
+            application
+        };
+        parents(team, true).chunks(2).map(of_stage).collect()
+    }
+    fn overtake(team: &Team<'_>) {
+        for stage in ["dev", "prod"] {
+            team.commit(&format!("web/{stage}"), &set_with(stage, "1.0.0"));
+        }
+        team.sync();
+        let file = file("approval: false").replace("**.tag", "spec.template.targetRevision");
+        ready(team.project.set_up(&team.plan(&file, |_| ()).unwrap(), team)).unwrap();
+        team.wait();
+        team.commit("web/dev", &set_with("dev", "1.2.0"));
+        ready(team.pause(std::time::Duration::ZERO));
+
+        // Argo CD has the next commit before Konfidence's next poll.
+        team.commit("web/dev", &set_with("dev", "1.3.0"));
+        team.sync();
+        for _ in 0..4 {
+            team.clock.advance(jiff::SignedDuration::from_secs(2));
+            team.reconcile();
+            assert!(!team.values("web/prod").contains("1.2.0"), "{}", team.status());
+        }
+        team.wait();
+        assert_eq!(team.values("web/prod"), set_with("prod", "1.3.0"), "{}", team.status());
+    }
+    story(|team| {
+        team.others.set(|team| parents(team, true));
+        overtake(team);
+    });
+    story(|team| {
+        team.others.set(in_folder);
+        overtake(team);
+    });
+}
+
 /// Releases v2 to a prod that has errors between these seconds after the commit to dev. Returns prod's cell every 30 seconds.
 fn checked(team: &Team<'_>, errors: std::ops::Range<i64>) -> String {
     let check = "{name: errors, for: 1m, prometheus: {server: main, query: 'rate(errors[1m])', max: 0.1}}";

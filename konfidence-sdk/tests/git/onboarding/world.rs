@@ -197,7 +197,7 @@ impl Team<'_> {
         }
     }
 
-    fn reconcile(&self) {
+    pub(super) fn reconcile(&self) {
         let revision = || self.project.store().engine().revision();
         let has_rested = (0..50).any(|_| {
             let before = revision();
