@@ -15,6 +15,7 @@
 //! | `record` | what is stored for a Stage, and the phases of a release |
 //! | `load` | all that a decision on one Stage reads |
 //! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
+//! | `candidates` | the facts on which a version's eligibility is decided |
 //! | `decide` | the rules |
 //! | `polls` | which of the apps at rest are woken |
 //! | `branches` | the names of the branches of our pull requests |
@@ -23,7 +24,7 @@
 //! | `new_apps` | the domain that gives new apps their Stages |
 //! | `configuration` | the keys that came with a version in its source, and that the next stage lacks |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
-//! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
+//! | `settings_and_setup` | a team's `konfidence.yaml`, and the objects that `konfidence setup` makes from it; programs know it as `project` |
 
 #[macro_use(ablate)]
 extern crate konfidence_sdk_core;
@@ -41,6 +42,7 @@ use konfidence_types::delivery::DeliveredStage;
 mod access;
 mod all_pull_requests;
 mod branches;
+mod candidates;
 mod configuration;
 mod decide;
 mod domain;
@@ -55,10 +57,10 @@ mod new_apps;
 mod observe;
 mod polls;
 mod port;
-#[doc(hidden)]
-pub mod project;
+mod provenance;
 mod record;
 mod review;
+mod settings_and_setup;
 mod signals;
 mod versions;
 
@@ -80,6 +82,12 @@ pub use port::{
     HistoryStart, ListedPullRequest, LoggedCommit, MemoryGit, MergeOutcome, PullRequest, PullRequestState, Remote,
     RequiredChecks, check_conformance,
 };
+
+/// A team's project that is released through git, as the command line sets it up and examines it.
+#[doc(hidden)]
+pub mod project {
+    pub use crate::settings_and_setup::*;
+}
 
 /// The domain that releases the vector of each Stage whose DeploymentTarget has the type `konfidence.cloud/git`.
 #[derive(Clone)]

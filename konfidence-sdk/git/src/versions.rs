@@ -9,14 +9,13 @@ use std::fmt;
 use futures::future::join_all;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
-use konfidence_sdk_core::internal::marks::ledger::source_key;
-use konfidence_sdk_core::internal::provenance;
-use konfidence_sdk_core::internal::versions::VERSIONS;
+use konfidence_sdk_core::internal::versions::{VERSIONS, tag};
 use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
+use crate::provenance;
 
 /// The tag or chart version of a component, and its digest. Either is empty if it is not known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +24,8 @@ pub struct Version {
     pub(crate) digest: String,
 }
 
-/// Versions by component.
-pub type Versions = BTreeMap<String, Version>;
+/// The whole tag and digest of each component, as a commit needs them. The core's `Versions` abbreviates digests for people.
+pub type ExactVersions = BTreeMap<String, Version>;
 
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -35,7 +34,7 @@ impl fmt::Display for Version {
 }
 
 /// Returns the vector that has these versions in its name.
-pub fn vector_of(versions: &Versions) -> String {
+pub fn vector_of(versions: &ExactVersions) -> String {
     let entries: Vec<_> =
         versions.iter().map(|(name, version)| format!("{name}={version}").replace("@sha256:", "@")).collect();
     format!("{VERSIONS}{}", entries.join(","))
@@ -63,8 +62,13 @@ pub(crate) fn name_of_hotfix(component: &str, version: &str) -> String {
     format!("{component}={}", tag.unwrap_or(version))
 }
 
+/// Returns the key of a version in the `sources` of a ledger.
+pub(crate) fn source_key(component: &str, version: &str) -> String {
+    format!("{component}={}", tag(version))
+}
+
 /// Returns the versions in a vector's name, if it has that form.
-pub fn versions_in_name(vector: &str) -> Option<Versions> {
+pub fn versions_in_name(vector: &str) -> Option<ExactVersions> {
     let entries = vector.strip_prefix(VERSIONS)?.split(',').map(|entry| {
         let (name, version) = entry.split_once('=')?;
         let (tag, digest) =
@@ -75,7 +79,7 @@ pub fn versions_in_name(vector: &str) -> Option<Versions> {
 }
 
 /// Returns the versions of an assembled vector. A chart from an HTTP repository has no digest, and stands in the config.
-pub fn versions_in_content(content: &Content) -> Versions {
+pub fn versions_in_content(content: &Content) -> ExactVersions {
     let charts = content.config.iter().filter_map(|config| config.value()["authored"]["charts"].as_object()).flatten();
     let charts = charts.filter_map(|(name, version)| {
         Some((name.clone(), Version { tag: version.as_str()?.into(), digest: String::new() }))
@@ -102,7 +106,7 @@ pub struct ReadVector {
 /// What the rules need of a vector.
 #[derive(Clone, Debug)]
 pub(crate) struct Contents {
-    pub(crate) versions: Versions,
+    pub(crate) versions: ExactVersions,
     /// The components that are a chart or an artifact of Flux, and no image.
     pub(crate) charts: BTreeSet<String>,
     pub(crate) sources: BTreeMap<String, String>,

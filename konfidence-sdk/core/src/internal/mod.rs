@@ -1,4 +1,7 @@
-//! What the parts of the SDK share with each other. `konfidence-sdk` does not export it, and it may change in any release.
+//! What the parts of the SDK share with each other.
+//!
+//! `konfidence-sdk` does not export this module, but it exports some of its types, such as `git::Settings`. Those have to stay
+//! compatible, and `cargo xtask compat` checks them. Everything else here may change in any release.
 
 #[macro_use]
 pub mod ablation;
@@ -20,8 +23,6 @@ pub mod named;
 pub mod pods;
 mod private;
 pub mod proposed;
-#[cfg(feature = "registry")]
-pub mod provenance;
 pub mod retried;
 #[cfg(feature = "sim")]
 pub mod simulated;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use konfidence_types::Stage;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::first_of;
@@ -39,8 +40,9 @@ const LONG_HASH: usize = 20;
 pub struct Versions(BTreeMap<String, String>);
 
 /// One component that differs between two [`Versions`]. A digest is shown only where the tags do not tell the two apart.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[non_exhaustive]
+#[schemars(rename = "VersionChange")]
 pub struct Change {
     /// The component's name.
     pub component: String,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{Candidate, Objection, objections};
+use konfidence_sdk_core::internal::eligibility::{Objection, objections};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::proposed::{ClosedGate, ProposedChange};
@@ -13,9 +13,9 @@ use super::MAX_PULL_REQUESTS;
 use super::load::{Case, View, has_all};
 use super::survey::{Content, Open};
 use crate::GatesStatus;
-use crate::project::flow_to;
-use crate::project::internal::flow_of;
 use crate::review::{LandscapeStage, run_of};
+use crate::settings_and_setup::flow_to;
+use crate::settings_and_setup::internal::flow_of;
 
 /// The length of a description that every host shows.
 const MAX_LENGTH: usize = 140;
@@ -105,7 +105,7 @@ impl Case {
             return Vec::new();
         };
         let (own, source) = ((&*own.landscape, &*own.stage), (&*source.landscape, &*source.stage));
-        let facts = Candidate::proposed_by_person(own, source, vector, self.is_gated());
+        let facts = crate::candidates::proposed_by_person(own, source, vector, self.is_gated());
         facts.map(|(candidate, histories)| objections(&candidate, &histories)).unwrap_or_default()
     }
 

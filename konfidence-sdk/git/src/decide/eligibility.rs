@@ -4,8 +4,7 @@ use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::eligibility::{
-    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, awaited_rollback,
-    objections, withdrawals,
+    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, objections, withdrawals,
 };
 use konfidence_sdk_core::internal::marks::holds::{Hold, Offer, promoted_by};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
@@ -17,6 +16,7 @@ use konfidence_types::deployer::DeployerReason::{ClusterUnreachable, Held, Waiti
 use kube::ResourceExt;
 
 use super::{forms, goal};
+use crate::candidates::{awaited_rollback, recorded_health};
 use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::fields::{self, Values};
@@ -159,13 +159,13 @@ fn source_health(
     view: &View,
     changes: &[Change],
     vector: &str,
-    versions: &crate::versions::Versions,
+    versions: &crate::versions::ExactVersions,
     now: Timestamp,
 ) -> SourceHealth {
     let stages: Vec<_> = view.earlier_stages().map_while(|earlier| earlier.stage.as_deref()).collect();
     let Some(stage) = stages.first() else { return SourceHealth::NO_SOURCE };
     let ledgers: Vec<_> = stages.iter().map(|stage| Ledger::of(*stage)).collect();
-    let mut health = SourceHealth::recorded(changes, vector, &Vec::from_iter(&ledgers), stage.conditions());
+    let mut health = recorded_health(changes, vector, &Vec::from_iter(&ledgers), stage.conditions());
     let source = &view.source;
     let since = health.unreachable.take().and_then(|(_, since)| since);
     health.unreachable = source.loss.clone().map(|loss| (loss, since));
@@ -220,7 +220,8 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
     let first = objections.first()?;
     let reasons = holding(objections).iter().map(|objection| &*objection.text).collect::<Vec<_>>().join("; ");
     let changed = committed_changes(&candidate.present, &candidate.versions).into_iter().next();
-    let subject = changed.filter(|_| candidate.app.is_none()).map_or(view.stage.name_any(), |change| change.component);
+    let subject =
+        changed.filter(|_| !forms::of(view).follows_git()).map_or(view.stage.name_any(), |change| change.component);
     let approve = format!("`konfidence approve {subject} --to {}`", view.landscape);
     Some(match first.effect {
         Effect::WaitsForGates => {

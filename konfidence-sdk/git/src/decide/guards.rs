@@ -61,7 +61,7 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
         let remedy = format!(
             "revert anyway with `konfidence {verb} {}`, or allow automatic \
              reverts with `revert: true` on the component's field",
-            view.argument()
+            forms::of(view).argument(view)
         );
         let message = format!(
             "downgrading {component} could lose data, so Konfidence does not revert it automatically; {remedy}",
@@ -84,7 +84,7 @@ fn of_way_back(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verdict>
         _ if earlier.undoes_commit => "the revert would undo someone else's commit",
         _ => return None,
     };
-    let stage = view.argument();
+    let stage = forms::of(view).argument(view);
     let message = format!(
         "Konfidence does not revert to {vector} automatically, because {cause}; go back to the last good version with \
          `konfidence rollback {stage}`, release a fix, or let Konfidence revert anyway with `konfidence resume {stage}`"

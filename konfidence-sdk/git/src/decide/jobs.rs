@@ -7,7 +7,6 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
 use konfidence_sdk_core::internal::eligibility::{Histories, Origin};
-use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
 use kube::core::ApiResource;
@@ -162,7 +161,8 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
         known: view.record.committed.as_ref().map(|it| (it.commit.clone(), it.values.clone())),
         needed: if may_read_more { forms::of(view).needed_versions(view) } else { Vec::new() },
         older: view.versions_of_later_stages(),
-        at_set_up: view.app.as_ref().and_then(|app| Versions::in_name(app.in_git.first_vector()?)),
+        at_set_up: forms::of(view).versions_at_set_up(),
+        follows_git: forms::of(view).follows_git(),
         depends_on: same_branch.flat_map(|earlier| fields::files(&earlier.fields)).collect(),
         sides: if is_going_back { None } else { view.source.sides.clone() },
         identity: if view.target.pull_request { branches::identity(&*view.stage) } else { String::new() },

@@ -8,7 +8,7 @@ use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::internal::eligibility::{Effect, Objection};
 use konfidence_sdk_core::internal::marks::configuration::Comparison;
 use konfidence_sdk_core::internal::marks::holds::{HELD, Hold};
-use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger};
+use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger, MAX_ENTRIES};
 use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
 use konfidence_sdk_core::internal::marks::{Marked, ROLLED_BACK};
 use konfidence_sdk_core::internal::versions::Versions;
@@ -23,8 +23,11 @@ use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::image_name;
 use crate::record::{Phase, Record};
-use crate::versions::vector_of;
+use crate::versions::{source_key, vector_of};
 use crate::{Action, GitReleases, access, branches, fields};
+
+/// Size of a ledger from which it forgets all but its two newest entries, the oldest first.
+const MAX_BYTES: usize = 32 << 10;
 
 /// Returns the write of the ledger, the history and the `hold`, unless the Stage has those already.
 ///
@@ -139,7 +142,7 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     ledger.in_git =
         Some(Versions::from_iter(&in_git)).filter(|own| Versions::in_name(&entry.vector).as_ref() != Some(own));
     ledger.entries.insert(0, entry);
-    ledger.edited = record.edit.as_ref().filter(|_| view.app.is_none()).map(|_| committed.vector.clone());
+    ledger.edited = record.edit.as_ref().filter(|_| !forms::of(view).follows_git()).map(|_| committed.vector.clone());
     ledger.overtaken = rollbacks::overtaken(view, record);
 
     let assembled = record.versions.iter().filter(|(vector, _)| Versions::in_name(vector).is_none());
@@ -150,7 +153,7 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     ledger.databases = databases.map(|field| (field.component.clone(), image_of(field).into())).collect();
     ledger.changes_url = view.target.app.as_ref().and_then(|app| app.changes.clone());
     ledger.sources.extend(record.sources.clone());
-    ledger.trim(&view.wanted.vector);
+    trim(&mut ledger, &view.wanted.vector);
     Some(ledger)
 }
 
@@ -184,4 +187,22 @@ fn failing_components(view: &View, now: Timestamp) -> BTreeSet<String> {
     let images: BTreeSet<_> = workloads.flat_map(|workload| &workload.images).map(|image| image_name(image)).collect();
     let failing = view.target.fields.iter().filter(|field| images.contains(image_name(image_of(field))));
     failing.map(|field| field.component.clone()).collect()
+}
+
+/// Forgets the oldest entries, and what only those have needed.
+fn trim(ledger: &mut Ledger, wanted: &str) {
+    ledger.entries.truncate(MAX_ENTRIES);
+    loop {
+        let overtaken = ledger.overtaken.as_ref().map(|overtaken| &overtaken.vector);
+        ledger.assembled.retain(|vector, _| {
+            vector == wanted || Some(vector) == overtaken || ledger.entries.iter().any(|entry| entry.vector == *vector)
+        });
+        let versions = ledger.assembled.values().flat_map(Versions::iter);
+        let used: BTreeSet<_> = versions.map(|(name, version)| source_key(name, version)).collect();
+        ledger.sources.retain(|key, _| used.contains(key));
+        if ledger.entries.len() <= 2 || serde_json::to_string(ledger).is_ok_and(|text| text.len() <= MAX_BYTES) {
+            return;
+        }
+        ledger.entries.pop();
+    }
 }

@@ -50,7 +50,9 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
             Some(format!("{name} {}", if version.tag.is_empty() { version.digest } else { version.tag }))
         });
     let title = view.target.message.as_deref().unwrap_or(TITLE).replace("{action}", action);
-    let title = title.replace("{stage}", &view.name()).replace("{versions}", &changed.collect::<Vec<_>>().join(", "));
+    let title = title
+        .replace("{stage}", &super::forms::of(view).name(view))
+        .replace("{versions}", &changed.collect::<Vec<_>>().join(", "));
     let mut lines = vec![title, String::new(), format!("{VECTOR}{}", release.vector)];
     let overtaken = record.committed.as_ref().and_then(|failed| match &failed.phase {
         Phase::Overtaken { reason, .. } if view.is_active(&release.id) => Some(reason.clone()),
@@ -81,7 +83,7 @@ pub(super) fn description(view: &View, record: &Record, release: &Release, now: 
             serde_json::from_value::<konfidence_types::Stage>(json!(stage)).ok()?.into(),
         ))
     };
-    let mut target = place(view.name().split('/').next()?, &view.stage)?;
+    let mut target = place(super::forms::of(view).name(view).split('/').next()?, &view.stage)?;
     target.ledger = super::ledger::updated(view, record, None, now)?;
     let others: Vec<_> =
         view.siblings.iter().filter_map(|sibling| place(&sibling.name, sibling.stage.as_ref()?)).collect();

@@ -170,7 +170,7 @@ fn keep_unreadable_record(view: &View, fault: &str, now: Timestamp) -> Vec<Step<
          the state from git with `konfidence resume {}`",
         Key::of(&*view.deployment_target),
         foreign(fault),
-        view.argument()
+        forms::of(view).argument(view)
     );
     reports::refusal(view, &(DeployerReason::InvalidLandscape, message), now)
 }

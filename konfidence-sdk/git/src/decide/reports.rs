@@ -133,7 +133,7 @@ impl Findings<'_> {
                 let remedy = if crate::access::is_read_only(&view.target) {
                     "publish a fixed version, so that the tool that updates this stage commits it".into()
                 } else {
-                    format!("commit a fix, or run `konfidence rollback {}`", view.argument())
+                    format!("commit a fix, or run `konfidence rollback {}`", forms::of(view).argument(view))
                 };
                 (
                     Replaced,

@@ -17,7 +17,7 @@ pub(super) fn why_overtaken(view: &View, record: &Record) -> Option<String> {
         format!(
             "this rollback was meant to replace {from}, and git now has {present}, so nothing was rolled back; if that \
              version has to go too, run `konfidence rollback {}` again",
-            view.argument()
+            super::forms::of(view).argument(view)
         )
     })
 }

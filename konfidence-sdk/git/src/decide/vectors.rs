@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::deployers::source::RETRIES;
-use konfidence_sdk_core::internal::marks::ledger::source_key;
 use konfidence_sdk_core::kernel::{Plan, Step};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::deployer::DeployerReason::VectorUnreadable;
@@ -13,6 +12,7 @@ use kube::ResourceExt;
 use super::Obstacle;
 use crate::load::View;
 use crate::record::Record;
+use crate::versions::source_key;
 use crate::versions::{ReadVector, versions_in_name};
 use crate::{Action, Effect, GitReleases, fields};
 

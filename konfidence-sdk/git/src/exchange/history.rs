@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_sdk_core::internal::eligibility::{Histories, tags};
-use konfidence_sdk_core::internal::marks::version_history::{Ancestry, Departure, VersionHistory};
+use konfidence_sdk_core::internal::marks::version_history::{Departure, VersionHistory};
 use konfidence_sdk_core::internal::versions::{Versions, tag};
 use konfidence_types::git::GitField;
 
+use super::rereading::{self, Ancestry};
 use super::{Exchange, Question};
 use crate::record::Pending;
 use crate::{FileHistory, Files, Git, GitError, HistoryRequest, HistoryStart, Remote, configuration, fields};
@@ -153,7 +154,7 @@ impl Reader<'_> {
         let Some(log) = self.log(since, is_deep).await? else {
             (history.is_cut, history.is_deep) = (true, true);
             history.record(self.head, present);
-            history.trim(present);
+            rereading::trim(&mut history, present);
             return Ok(Continued { history, is_seamless: true });
         };
         // In a busy repository, the last change of a quiet app may be older than all that is read.
@@ -163,22 +164,26 @@ impl Reader<'_> {
         let is_seamless = log.start.is_after_since() || joins;
         ablate!(MergeIsForcePush => if let (HistoryStart::BehindMerge, Some(log)) = (log.start, self.log("", is_deep).await?) {
             let mut history = self.anew(&log, is_deep, present);
-            history.keep(known, Ancestry::Rewritten);
+            rereading::keep(&mut history, known, Ancestry::Rewritten);
             return Ok(Continued { history, is_seamless: false });
         });
         if is_seamless {
             history.has_merge |= log.start == HistoryStart::BehindMerge;
             for (commit, files) in &log.revisions {
                 let versions = versions_in(self.fields, files);
-                history.expect_return(&versions, self.older);
+                rereading::expect_return(&mut history, &versions, self.older);
                 history.record(commit, &versions);
             }
             history.record(self.head, present);
         } else {
             history = self.anew(&log, is_deep, present);
-            history.keep(known, if log.is_rewritten { Ancestry::Rewritten } else { Ancestry::Unknown });
+            rereading::keep(
+                &mut history,
+                known,
+                if log.is_rewritten { Ancestry::Rewritten } else { Ancestry::Unknown },
+            );
         }
-        history.trim(present);
+        rereading::trim(&mut history, present);
         Ok(Continued { history, is_seamless })
     }
 
@@ -192,8 +197,8 @@ impl Reader<'_> {
         let Some(log) = self.log("", is_deep).await? else { return Ok(recent) };
         let mut history = self.anew(&log, is_deep || recent.is_deep, present);
         history.is_cut &= recent.is_cut;
-        history.keep(&recent, Ancestry::Kept);
-        history.trim(present);
+        rereading::keep(&mut history, &recent, Ancestry::Kept);
+        rereading::trim(&mut history, present);
         Ok(history)
     }
 

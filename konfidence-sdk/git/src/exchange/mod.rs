@@ -7,6 +7,7 @@ pub(crate) mod leftovers;
 mod merging;
 mod origin;
 mod proposal;
+mod rereading;
 mod turns;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,6 +79,8 @@ pub struct Exchange {
     /// The versions that the later stages had at their set-up, and those that this one had.
     pub(crate) older: Vec<Versions>,
     pub(crate) at_set_up: Option<Versions>,
+    /// Whether people commit versions to this project themselves, and may add commits to its pull requests.
+    pub(crate) follows_git: bool,
     /// The stages whose configuration is compared. `None`: there is no source, or a revert must not wait for that.
     pub(crate) sides: Option<Arc<Sides>>,
     /// The answer of the last run, from which this one takes what cannot have changed.

@@ -40,7 +40,7 @@ impl Exchange {
     /// Asks the host who has merged our pull request, or another writer's versions into a later stage of an app (V54).
     pub(super) async fn merged_by(&self, git: &dyn Git, readings: &Readings) -> Option<String> {
         let Question { remote, target, pending, .. } = &self.question;
-        let is_adopted = target.app.is_some() && named_by(target).is_some();
+        let is_adopted = self.follows_git && named_by(target).is_some();
         let is_ours = pending.as_ref().is_some_and(|pending| pending.number.is_some());
         let is_asked = is_ours || (is_adopted && (target.pull_request || target.gate_all_pull_requests));
         // The history has the commit on the branch itself, which is the merge and not the commit that was merged.
@@ -118,6 +118,7 @@ mod tests {
                 next_push: None,
             },
             joins_round: false,
+            follows_git: false,
             revisions: BTreeSet::new(),
             history_since: None,
             applied_paths: BTreeSet::new(),

@@ -90,8 +90,7 @@ impl Exchange {
     /// up its rate limit, and a merge shows on the branch.
     pub(crate) fn resting_proposal(&self) -> Option<&Proposal> {
         let target = &self.question.target;
-        let last =
-            self.last.as_ref().filter(|_| target.app.is_some() && !target.auto_merge && !self.max_age.is_zero())?;
+        let last = self.last.as_ref().filter(|_| self.follows_git && !target.auto_merge && !self.max_age.is_zero())?;
         let is_resting = last.repetitions > RESTING && last.repetitions % RESTING != 0;
         last.proposal.as_ref().filter(|proposal| {
             is_resting && {
@@ -140,9 +139,7 @@ impl Exchange {
         }
         if let Some(open) = proposal.as_ref().filter(|proposal| is_open(&proposal.request)) {
             git.close(remote, open.request.number).await?;
-            if self.question.target.app.is_some()
-                && (pending.head.is_none() || open.is_amended(pending.head.as_deref()))
-            {
+            if self.follows_git && (pending.head.is_none() || open.is_amended(pending.head.as_deref())) {
                 // A token that may not comment must not hold up a revert.
                 _ = git.comment(remote, open.request.number, CLOSING).await;
             }

@@ -23,7 +23,7 @@ use serde_json::Value;
 
 use crate::Files;
 use crate::fault::Fault;
-use crate::versions::{Version, Versions};
+use crate::versions::{ExactVersions, Version};
 
 /// The text of each field, by its [`key`].
 pub(crate) type Values = BTreeMap<String, String>;
@@ -153,7 +153,7 @@ pub(crate) fn value_in(field: &GitField, files: &Files) -> Option<String> {
 }
 
 /// Returns the versions in an earlier revision of the files. A component that cannot be read there is left out.
-pub(crate) fn versions_in(fields: &[GitField], files: &Files) -> Versions {
+pub(crate) fn versions_in(fields: &[GitField], files: &Files) -> ExactVersions {
     let values: Values = fields.iter().filter_map(|field| Some((key(field), value_in(field, files)?))).collect();
     let names = fields.iter().map(|field| &field.component);
     let is_whole = |name: &&String| fields.iter().all(|it| it.component != **name || values.contains_key(&key(it)));
@@ -219,7 +219,7 @@ fn differs_in_one_scalar(before: &str, after: &str) -> bool {
 }
 
 /// Returns the values for `versions`. A vector from before a component was added has none for that one's fields.
-pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values, Fault> {
+pub(crate) fn render(fields: &[GitField], versions: &ExactVersions) -> Result<Values, Fault> {
     let named = fields.iter().filter_map(|field| Some((field, versions.get(&field.component)?)));
     let values = named
         .map(|(field, version)| Ok((key(field), Form::of(field)?.render(version)?)))
@@ -234,7 +234,7 @@ pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values,
 }
 
 /// Adds a value for each field that `values` lacks, if `versions` has one that fits its form.
-pub(crate) fn complete(fields: &[GitField], values: &mut Values, versions: &Versions) {
+pub(crate) fn complete(fields: &[GitField], values: &mut Values, versions: &ExactVersions) {
     for field in fields {
         let rendered = versions.get(&field.component).and_then(|version| Form::of(field).ok()?.render(version).ok());
         if let Some(rendered) = rendered {
@@ -259,8 +259,8 @@ pub(crate) fn differing_components(fields: &[GitField], one: &Values, other: &Va
 }
 
 /// Returns the versions that `values` stand for, unless two fields of one component disagree.
-pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<Versions, Fault> {
-    let mut versions = Versions::new();
+pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<ExactVersions, Fault> {
+    let mut versions = ExactVersions::new();
     for field in fields {
         let Some(value) = values.get(&key(field)) else { continue };
         let found = Form::of(field)?.version(value);

@@ -3,15 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
 use konfidence_sdk_core::store::{Key, StoreError, Strict};
 use konfidence_types::VectorPromotion;
-
+use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
 use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
+use super::forms::{Clusters, Counterparts, Form};
+use super::source::Source;
 use super::{Read, View};
 use crate::exchange::Answer;
 use crate::grants::{Grants, SharedGrants};
@@ -35,25 +38,6 @@ pub(crate) struct App {
     pub(crate) shared_grants: Arc<SharedGrants>,
     pub(crate) polls: Arc<Polls>,
     pub(crate) interval: SignedDuration,
-}
-
-impl App {
-    /// Returns what is known before any cluster is read.
-    pub(super) fn new(domain: &GitReleases, view: &View, grants: Arc<Grants>) -> Self {
-        let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
-        Self {
-            in_git: InGit::of(&*view.stage),
-            source: source.map(InGit::of).unwrap_or_default(),
-            lost: Vec::new(),
-            is_connecting: false,
-            kubeconfigs: Kubeconfigs::new(),
-            sighting: None,
-            grants,
-            shared_grants: domain.grants.clone(),
-            polls: domain.polls.clone(),
-            interval: domain.interval,
-        }
-    }
 }
 
 /// Returns the start of the next round of polls after `time`. All apps poll at these times, so that they share one fetch.
@@ -101,45 +85,98 @@ fn observes(target: &GitTarget, name: &Name) -> bool {
     clusters_of(target).contains(&cluster) && apps::observed_in(target, cluster).any(|own| *own == entry)
 }
 
-pub(super) fn complete(
-    domain: &GitReleases,
-    view: &mut View,
-    kubeconfigs: Kubeconfigs,
-    is_granted: &(dyn Fn(&str) -> bool + Sync),
-) {
-    let name = view.stage.name_any();
-    let since = view.exchange.as_ref().map_or(Timestamp::MIN, |(exchange, _)| exchange.now);
-    let sighting = apps::observe(domain.clusters.as_deref(), &kubeconfigs, &name, &view.target, is_granted);
-    // The trouble of a pod ends with time, and not with a change.
-    let mut workloads = sighting.observed.iter().flat_map(|object| &object.workloads);
-    let is_calm = sighting.lost.is_empty() && !sighting.is_connecting && !workloads.any(|it| it.is_unhealthy(since));
-    let fingerprint = (is_calm && view.is_settled()).then(|| polls::fingerprint(&sighting));
-    view.observed = sighting.observed;
-    for object in &mut view.observed {
-        let rival =
-            view.siblings.iter().find(|it| it.target.as_ref().is_some_and(|other| observes(other, &object.name)));
-        object.shared_with = rival.map(|sibling| sibling.name.clone());
-    }
-    if let Some(app) = &mut view.app {
-        app.lost = sighting.lost;
-        app.is_connecting = sighting.is_connecting;
-        app.kubeconfigs = kubeconfigs;
-        app.sighting = fingerprint;
-    }
-}
+pub(super) struct Apps;
 
-/// Returns the promotion of the wanted vector until git has that. What is read of it does not change once it has started.
-pub(super) async fn promotion(
-    read: &Read<'_>,
-    view: &View,
-    project: &str,
-    memory: &Memory,
-) -> Result<Option<Arc<Strict<VectorPromotion>>>, StoreError> {
-    let is_committed = view.record.committed.as_ref().is_some_and(|release| release.id == view.wanted.id);
-    let Some(name) = view.promoted_by().filter(|_| !is_committed && !view.is_adoption()) else { return Ok(None) };
-    let promotion = match memory.promotion.clone().filter(|known| known.name_any() == name) {
-        Some(known) => Some(known),
-        None => read.live().get(&Key::<Strict<VectorPromotion>>::new(project, name)).await?.found().cloned(),
-    };
-    Ok(promotion.filter(|promotion| promotion.spec.vector == view.wanted.vector))
+#[async_trait]
+impl Form for Apps {
+    fn adopts_first_vector(&self) -> bool {
+        true
+    }
+
+    async fn grants(
+        &self,
+        domain: &GitReleases,
+        read: &Read<'_>,
+        key: &Key<DeliveredStage>,
+        target: &GitTarget,
+        pushing: Option<&Memory>,
+    ) -> Result<Arc<Grants>, StoreError> {
+        match pushing {
+            Some(memory) => domain.grants.read_after(domain, read, key.namespace(), memory.round_began).await,
+            None => domain.grants.get(domain, read, key.namespace(), target).await,
+        }
+    }
+
+    async fn counterparts(&self, read: &Read<'_>, namespace: &str, name: &str) -> Result<Counterparts, StoreError> {
+        let target = read.get(&Key::<DeploymentTarget>::new(namespace, name)).await?.present().cloned();
+        Ok((target, read.get(&Key::<DeliveredStage>::new(namespace, name)).await?.present().cloned()))
+    }
+
+    fn app(&self, domain: &GitReleases, view: &View, grants: &Arc<Grants>) -> Option<App> {
+        let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
+        Some(App {
+            in_git: InGit::of(&*view.stage),
+            source: source.map(InGit::of).unwrap_or_default(),
+            lost: Vec::new(),
+            is_connecting: false,
+            kubeconfigs: Kubeconfigs::new(),
+            sighting: None,
+            grants: grants.clone(),
+            shared_grants: domain.grants.clone(),
+            polls: domain.polls.clone(),
+            interval: domain.interval,
+        })
+    }
+
+    async fn observe(&self, clusters: Clusters<'_>, view: &mut View) -> Result<(), StoreError> {
+        let Clusters { domain, kubeconfigs, is_granted, .. } = clusters;
+        let name = view.stage.name_any();
+        let since = view.exchange.as_ref().map_or(Timestamp::MIN, |(exchange, _)| exchange.now);
+        let sighting = apps::observe(domain.clusters.as_deref(), &kubeconfigs, &name, &view.target, is_granted);
+        // The trouble of a pod ends with time, and not with a change.
+        let mut workloads = sighting.observed.iter().flat_map(|object| &object.workloads);
+        let is_calm =
+            sighting.lost.is_empty() && !sighting.is_connecting && !workloads.any(|it| it.is_unhealthy(since));
+        let fingerprint = (is_calm && view.is_settled()).then(|| polls::fingerprint(&sighting));
+        view.observed = sighting.observed;
+        for object in &mut view.observed {
+            let rival =
+                view.siblings.iter().find(|it| it.target.as_ref().is_some_and(|other| observes(other, &object.name)));
+            object.shared_with = rival.map(|sibling| sibling.name.clone());
+        }
+        if let Some(app) = &mut view.app {
+            app.lost = sighting.lost;
+            app.is_connecting = sighting.is_connecting;
+            app.kubeconfigs = kubeconfigs;
+            app.sighting = fingerprint;
+        }
+        Ok(())
+    }
+
+    async fn observe_source(&self, clusters: Clusters<'_>, stored: &DeploymentTarget, source: &mut Source) {
+        let Clusters { domain, kubeconfigs, is_granted, .. } = clusters;
+        let sighting =
+            apps::observe(domain.clusters.as_deref(), &kubeconfigs, &stored.name_any(), &source.target, is_granted);
+        source.observed = sighting.observed;
+        source.loss = sighting.lost.into_iter().next();
+        source.is_connecting = sighting.is_connecting;
+    }
+
+    /// Adds it only until git has the vector. What is read of a promotion does not change once it has started.
+    async fn add_promotion(
+        &self,
+        read: &Read<'_>,
+        view: &mut View,
+        project: &str,
+        memory: &Memory,
+    ) -> Result<(), StoreError> {
+        let is_committed = view.record.committed.as_ref().is_some_and(|release| release.id == view.wanted.id);
+        let Some(name) = view.promoted_by().filter(|_| !is_committed && !view.is_adoption()) else { return Ok(()) };
+        let promotion = match memory.promotion.clone().filter(|known| known.name_any() == name) {
+            Some(known) => Some(known),
+            None => read.live().get(&Key::<Strict<VectorPromotion>>::new(project, name)).await?.found().cloned(),
+        };
+        view.promotion = promotion.filter(|promotion| promotion.spec.vector == view.wanted.vector);
+        Ok(())
+    }
 }

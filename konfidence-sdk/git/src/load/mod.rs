@@ -1,6 +1,8 @@
 //! All that a decision on one Stage reads.
 
 pub(crate) mod apps;
+mod components;
+mod forms;
 pub(crate) mod source;
 
 use std::sync::Arc;
@@ -18,10 +20,11 @@ use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::promotion::approval_comment;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::git::{GitTarget, RECORD_TAGS};
-use konfidence_types::{SourceKind, VectorPromotion, VectorTemplate, annotation};
+use konfidence_types::git::GitTarget;
+use konfidence_types::{VectorPromotion, VectorTemplate, annotation};
 use kube::ResourceExt;
 
+use self::forms::{Clusters, Form};
 use crate::exchange::{Answer, Exchange};
 use crate::fault::Fault;
 use crate::grants::Grants;
@@ -99,18 +102,6 @@ pub(crate) struct View {
 impl View {
     fn promoted_by(&self) -> Option<&str> {
         self.stage.annotations().get(annotation::PROMOTED_BY)?.rsplit('/').next()
-    }
-
-    /// Returns how a command names the Stage.
-    pub(crate) fn argument(&self) -> String {
-        let name = self.stage.name_any();
-        if self.app.is_some() { format!("{name} --to {}", self.landscape) } else { format!("stage/{name}") }
-    }
-
-    /// Returns the Stage's name, after that of its Landscape if it is an app.
-    pub(crate) fn name(&self) -> String {
-        let name = self.stage.name_any();
-        if self.app.is_some() { format!("{}/{name}", self.landscape) } else { name }
     }
 
     /// Returns whether the wanted vector is another writer's, which is never committed (V30).
@@ -207,7 +198,8 @@ pub(crate) async fn load(
     let Some(listed) = git_target(&targets) else { return Ok(None) };
     let Some(deployment_target) = read.get(&Key::of(listed)).await?.present().cloned() else { return Ok(None) };
     let mut target = deployment_target.spec.git.clone().unwrap_or_default();
-    if stage.spec.vector.is_empty() && target.app.is_none() {
+    let form = forms::of(&target);
+    if stage.spec.vector.is_empty() && !form.adopts_first_vector() {
         return Ok(None);
     }
     let (mut record, record_fault) = match Record::parse(&deployment_target) {
@@ -221,28 +213,11 @@ pub(crate) async fn load(
     // These need no write of the record, because the name of the vector has them.
     record.versions.extend(versions_in_name(&stage.spec.vector).map(|versions| (stage.spec.vector.clone(), versions)));
     let exchange = memory.exchange.as_ref().map(|(exchange, job)| (exchange.clone(), job.attempt()));
-    let is_pushed = |(exchange, attempt): &(Exchange, JobAttempt<Arc<Answer>, Fault>)| {
-        exchange.question.pending == record.pending && matches!(&attempt.result, Some(Ok(answer)) if answer.is_pushed)
-    };
-    let is_about_to_push = record.pending.as_ref().is_some_and(|pending| pending.number.is_none())
-        && exchange.as_ref().is_none_or(|last| !last.1.is_running() && !is_pushed(last));
-    let grants = if target.app.is_none() {
-        Arc::new(Grants::read(domain, read, key.namespace()).await?)
-    } else if is_about_to_push {
-        domain.grants.read_after(domain, read, key.namespace(), memory.round_began).await?
-    } else {
-        domain.grants.get(domain, read, key.namespace(), &target).await?
-    };
-    let access = if target.app.is_none()
-        && read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1
-    {
-        Err(Fault::Target(
-            "the landscape has several Stages, which would all write their versions to \
-             the same fields in git; give each Stage its own Landscape"
-                .into(),
-        ))
-    } else {
-        grants.admit(&target)
+    let grants =
+        form.grants(domain, read, key, &target, is_about_to_push(&record, exchange.as_ref()).then_some(memory)).await?;
+    let access = match form.obstacle(read, key).await? {
+        Some(fault) => Err(fault),
+        None => grants.admit(&target),
     };
     let opened = access.clone().and_then(|access| grants.open(access));
     let mut view = Box::new(View {
@@ -260,7 +235,7 @@ pub(crate) async fn load(
         exchange,
         reading: memory.reading.as_ref().map(|(reading, job)| (reading.clone(), job.attempt())),
         remote: opened.clone().map(|(remote, _)| remote),
-        siblings: siblings(read, &grants, target.app.as_ref().map(|_| key.name())).await?,
+        siblings: siblings(read, &grants, form, key.name()).await?,
         observed: Vec::new(),
         app: None,
         landscape: grants.landscape.clone(),
@@ -271,55 +246,29 @@ pub(crate) async fn load(
         deployment_target,
         target,
     });
-    view.app = view.target.app.is_some().then(|| apps::App::new(domain, &view, grants.clone()));
+    view.app = form.app(domain, &view, &grants);
     let (Ok(access), Ok((_, kubeconfigs))) = (access, opened) else { return Ok(Some(view)) };
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
-    if view.target.app.is_some() {
-        apps::complete(domain, &mut view, kubeconfigs, &is_granted);
-        view.promotion = apps::promotion(read, &view, &grants.parent, memory).await?;
-    } else {
-        let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
-        view.observed = observe(observer, &view.target, &view.siblings).await?;
-        add_promotion(read, &mut view, &grants.parent).await?;
-    }
+    form.observe(Clusters { domain, read, kubeconfigs, is_granted: &is_granted }, &mut view).await?;
+    form.add_promotion(read, &mut view, &grants.parent, memory).await?;
     view.source = Box::pin(source::load(domain, read, &view, &grants)).await?;
     Ok(Some(view))
 }
 
-/// Adds the promotion of the wanted vector, and its source.
-async fn add_promotion(read: &Read<'_>, view: &mut View, project: &str) -> Result<(), StoreError> {
-    let Some(name) = view.promoted_by() else {
-        return Ok(());
-    };
-    let promotion = read.live().get(&Key::<Strict<VectorPromotion>>::new(project, name)).await?;
-    view.promotion = promotion.found().filter(|promotion| promotion.spec.vector == view.wanted.vector).cloned();
-    let Some(source) = view.promotion.as_ref().map(|promotion| &promotion.spec.source) else { return Ok(()) };
-    if source.kind == SourceKind::VectorTemplate {
-        let template = read.live().get(&Key::<Strict<VectorTemplate>>::new(project, &source.name)).await?;
-        view.template = template.found().filter(|template| template.value(&RECORD_TAGS) == Some(true)).cloned();
-        view.source_vector =
-            view.template.as_ref().and_then(|template| template.status.as_ref()?.latest_vector.clone());
-    } else if let Some(sibling) = view.siblings.iter().find(|sibling| source.landscape.as_ref() == Some(&sibling.name))
-    {
-        let stage = read.get(&Key::<DeliveredStage>::new(&sibling.namespace, &source.name)).await?;
-        view.source_vector = stage.found().map(|stage| stage.spec.vector.clone()).filter(|vector| !vector.is_empty());
-    }
-    Ok(())
+fn is_about_to_push(record: &Record, last: Option<&(Exchange, JobAttempt<Arc<Answer>, Fault>)>) -> bool {
+    let is_under_way = last.is_some_and(|(exchange, attempt)| {
+        let is_pushed = matches!(&attempt.result, Some(Ok(answer)) if answer.is_pushed);
+        attempt.is_running() || (exchange.question.pending == record.pending && is_pushed)
+    });
+    !is_under_way && record.pending.as_ref().is_some_and(|pending| pending.number.is_none())
 }
 
-/// Returns the other Landscapes, each with its target, or with that of the same `app`.
-async fn siblings(read: &Read<'_>, grants: &Grants, app: Option<&str>) -> Result<Vec<Sibling>, StoreError> {
+/// Returns the other Landscapes, each with the Stage and the target that correspond to the Stage `own`.
+async fn siblings(read: &Read<'_>, grants: &Grants, form: &dyn Form, own: &str) -> Result<Vec<Sibling>, StoreError> {
     let mut all = Vec::new();
     for (name, namespace) in &grants.others {
-        let deployment_target = match app {
-            Some(app) => read.get(&Key::<DeploymentTarget>::new(namespace, app)).await?.present().cloned(),
-            None => git_target(&read.list(&Query::within(namespace)).await?).cloned().map(Arc::new),
-        };
+        let (deployment_target, stage) = form.counterparts(read, namespace, own).await?;
         let target = deployment_target.as_ref().and_then(|found| found.spec.git.clone());
-        let stage = match app {
-            Some(app) => read.get(&Key::<DeliveredStage>::new(namespace, app)).await?.present().cloned(),
-            None => read.list(&Query::<DeliveredStage>::within(namespace)).await?.items.pop(),
-        };
         all.push(Sibling { name: name.clone(), namespace: namespace.clone(), deployment_target, target, stage });
     }
     Ok(all)

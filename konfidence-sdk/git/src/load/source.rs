@@ -14,15 +14,15 @@ use konfidence_types::VectorPromotion;
 use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
+use super::forms::{self, Clusters};
 use super::{Read, Sibling, View};
 use crate::configuration::Sides;
 use crate::exchange::Branch;
 use crate::fault::Fault;
 use crate::grants::Grants;
 use crate::observe::Observed;
-use crate::observe::read::Observer;
 use crate::record::Record;
-use crate::{GitReleases, access, evidence, observe};
+use crate::{GitReleases, access, evidence};
 
 const PROMOTIONS_BY_CONFIG: Index<Strict<VectorPromotion>> = Index::<Strict<VectorPromotion>>::new("config", |it| {
     Vec::from_iter(it["spec"]["vectorPromotionConfigName"].as_str().map(str::to_owned))
@@ -153,19 +153,8 @@ async fn observe_source(domain: &GitReleases, read: &Read<'_>, stage: &Sibling, 
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
     source.target.clone_from(target);
     evidence::learning::complete(&mut source.target, &Record::of(deployment_target).images);
-    if target.app.is_some() {
-        let (clusters, app) = (domain.clusters.as_deref(), deployment_target.name_any());
-        let sighting = observe::apps::observe(clusters, &kubeconfigs, &app, &source.target, &is_granted);
-        source.observed = sighting.observed;
-        source.loss = sighting.lost.into_iter().next();
-        source.is_connecting = sighting.is_connecting;
-        return;
-    }
-    let observer = Observer::new(read, domain.cluster.get().map(|store| &**store), &is_granted);
-    match super::observe(observer, target, &[]).await {
-        Ok(objects) => source.observed = objects,
-        Err(error) => source.loss = Some(error.to_string()),
-    }
+    let clusters = Clusters { domain, read, kubeconfigs, is_granted: &is_granted };
+    forms::of(target).observe_source(clusters, deployment_target, source).await;
 }
 
 /// Reads live whether a person has rejected the held vector, so that the end of the hold does not release it after all (V47).

@@ -10,8 +10,8 @@ use konfidence_types::git::GitAccess;
 use konfidence_types::{Stage, VectorPromotionConfig};
 use kube::ResourceExt;
 
-use crate::project::apps::joining::Circumstances;
-use crate::project::apps::{AUTO_JOIN, Apps, Search, SetupRecord, recorded};
+use crate::settings_and_setup::apps::joining::Circumstances;
+use crate::settings_and_setup::apps::{AUTO_JOIN, Apps, Search, SetupRecord, recorded};
 use crate::{GitReleases, access};
 
 /// What a survey depends on in our own cluster. Its result counts only while this stays the same.
@@ -84,7 +84,7 @@ pub(super) async fn run(
         let search = Search::read(&expansion, git, clusters, secret, &record.search_namespaces).await?;
         expansion.find_matches(&search.ok_or(CONNECTING)?, &trees, &recorded);
         let changes = expansion.changes(targets, landscapes)?;
-        let may_read_pods = crate::project::may_read_pods(allowed, "*");
+        let may_read_pods = crate::settings_and_setup::may_read_pods(allowed, "*");
         let overlaps = expansion.examine(clusters, secret, may_read_pods, now).ok_or(CONNECTING)?.overlaps;
         let (joining, waiting) =
             expansion.joining(&Circumstances { changes: &changes, recorded: &recorded, allowed, overlaps: &overlaps });

@@ -208,7 +208,10 @@ pub trait Git: Send + Sync + 'static {
 
     /// Returns what the host says about the branch's protection, and about the permissions of the credentials.
     #[doc(hidden)]
-    async fn branch_rules(&self, remote: &Remote) -> Result<crate::project::internal::BranchRules, GitError> {
+    async fn branch_rules(
+        &self,
+        remote: &Remote,
+    ) -> Result<crate::settings_and_setup::internal::BranchRules, GitError> {
         Err(GitError::Refused(format!("the branch protection rules of {} cannot be read", remote.url)))
     }
 

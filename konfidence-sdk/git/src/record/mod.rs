@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::branches::Purpose;
 use crate::fields::Values;
-use crate::versions::Versions;
+use crate::versions::ExactVersions;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -26,13 +26,13 @@ pub(crate) struct Record {
     /// Counts the changes of `pending` and `committed`. A read of git from before the last one is not decided on.
     pub(crate) serial: u64,
     /// The versions of the vectors that the rules need, so that a revert needs no registry.
-    pub(crate) versions: BTreeMap<String, Versions>,
+    pub(crate) versions: BTreeMap<String, ExactVersions>,
     /// The components that a vector has shown to be a chart or an artifact of Flux, and no image.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) charts: BTreeSet<String>,
     /// The version that git had for a component while the Stage's vector lacked it. A rollback to such a vector restores that.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) unversioned: Versions,
+    pub(crate) unversioned: ExactVersions,
     /// By `COMPONENT=TAG`, the page of the commit that the labels of an image in `versions` name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) sources: BTreeMap<String, String>,

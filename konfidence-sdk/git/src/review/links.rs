@@ -1,7 +1,9 @@
 //! The link to the changes of a component's source code (V41).
 
-use konfidence_sdk_core::internal::marks::ledger::{Ledger, source_key};
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::versions::{Change, tag};
+
+use crate::versions::source_key;
 
 /// Returns whether `url` can be a link on a page and in Markdown as it is.
 pub(crate) fn is_link(url: &str) -> bool {

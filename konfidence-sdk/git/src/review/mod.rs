@@ -9,7 +9,7 @@ mod text;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{self, Candidate, tags};
+use konfidence_sdk_core::internal::eligibility::{self, tags};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::apps::IN_GIT;
 use konfidence_sdk_core::internal::marks::configuration::{Comparison, id};
@@ -25,6 +25,7 @@ use kube::ResourceExt;
 pub(crate) use links::{filled_url, is_link};
 pub use runs::Run;
 pub(crate) use runs::of as run_of;
+use schemars::JsonSchema;
 use serde::Serialize;
 pub(crate) use text::{code, without_references};
 
@@ -61,7 +62,7 @@ impl LandscapeStage {
 }
 
 /// What an approver has to know about one promotion. Its texts are not escaped.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Review {
@@ -93,7 +94,7 @@ pub struct Review {
 }
 
 /// The author of a rollback, and the reason that they have given.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
 pub struct RollbackReason {
     /// The user. `None`: a policy's watch has failed.
@@ -271,8 +272,12 @@ fn objections(promotion: &VectorPromotion, target: &LandscapeStage, others: &[&L
     let source = others.iter().find(|other| promotion.spec.source.landscape.as_ref() == Some(&other.landscape));
     let Some(source) = source.filter(|_| !target.is_rolled_back_by(promotion)) else { return Vec::new() };
     let ledgers: Vec<_> = [source].into_iter().chain(others).map(|stage| &stage.ledger).collect();
-    let facts =
-        Candidate::reviewed((&target.landscape, &*target.stage), (&source.landscape, &*source.stage), vector, &ledgers);
+    let facts = crate::candidates::reviewed(
+        (&target.landscape, &*target.stage),
+        (&source.landscape, &*source.stage),
+        vector,
+        &ledgers,
+    );
     let found = facts.into_iter().flat_map(|(candidate, histories)| eligibility::objections(&candidate, &histories));
     found.map(|objection| objection.text).collect()
 }

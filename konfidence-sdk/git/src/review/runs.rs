@@ -8,14 +8,16 @@ use konfidence_sdk_core::internal::marks::{Abort, Marked, Recall, has_withdrawn,
 use konfidence_sdk_core::internal::stages::Serving;
 use konfidence_types::condition;
 use konfidence_types::condition_type::{READY, STALLED};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::LandscapeStage;
 
 /// A vector in one stage, as evidence for its promotion to another.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
+#[schemars(rename = "StageRun")]
 pub struct Run {
     /// The Landscape.
     pub stage: String,
@@ -26,6 +28,7 @@ pub struct Run {
     /// Whether it has failed there, or was taken back.
     pub has_failed: bool,
     /// The start of its run.
+    #[schemars(with = "Option<String>")]
     pub since: Option<Timestamp>,
     /// The checks of the stage's policies that it has passed.
     pub checks: Vec<String>,

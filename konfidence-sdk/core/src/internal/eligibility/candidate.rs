@@ -5,8 +5,6 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_types::condition_type::READY;
-use konfidence_types::{Condition, condition};
 use kube::Resource;
 
 use super::{Consent, Origin};
@@ -14,10 +12,8 @@ use crate::internal::marks::Marked;
 use crate::internal::marks::apps::{IN_GIT, InGit};
 use crate::internal::marks::configuration::Comparison;
 use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::rollbacks::Rollback;
 use crate::internal::marks::version_history::VersionHistory;
-use crate::internal::named::is_same_version;
-use crate::internal::versions::{Change, Versions, committed_changes, tag};
+use crate::internal::versions::{Change, Versions, committed_changes};
 
 /// A vector that is to enter a stage, with all that decides about it apart from the [`Histories`].
 #[derive(Clone, Debug, PartialEq)]
@@ -35,7 +31,7 @@ pub struct Candidate {
     pub lacks_votes: bool,
     /// Why a cluster of the stage cannot be read.
     pub lost_cluster: Option<String>,
-    /// Which rollback has to reach git first, as [`awaited_rollback`] says that.
+    /// Which rollback has to reach git first.
     pub awaited_rollback: Option<String>,
     pub source: SourceHealth,
     /// `None`: the project has `components`.
@@ -91,12 +87,12 @@ pub struct Histories {
 pub type Place<'a, K> = (&'a str, &'a K);
 
 /// The facts that differ between the purposes for which two Stages are asked about a vector.
-struct Purpose {
-    origin: Origin,
-    is_gated: bool,
-    requires_running_pod: bool,
-    without_pods: BTreeSet<String>,
-    awaited_rollback: Option<String>,
+pub struct Purpose {
+    pub origin: Origin,
+    pub is_gated: bool,
+    pub requires_running_pod: bool,
+    pub without_pods: BTreeSet<String>,
+    pub awaited_rollback: Option<String>,
 }
 
 impl Candidate {
@@ -117,41 +113,8 @@ impl Candidate {
         })
     }
 
-    /// Returns the facts for an approver, who should know of a version without a pod also where no setting holds it.
-    /// `ledgers` are those of the other stages, beginning with the source.
-    pub fn reviewed<K: Resource>(
-        stage: Place<'_, K>,
-        source: Place<'_, K>,
-        vector: &str,
-        ledgers: &[&Ledger],
-    ) -> Option<(Self, Histories)> {
-        Self::recorded(stage, source, vector, |changes| Purpose {
-            origin: Origin::Flow,
-            is_gated: false,
-            requires_running_pod: true,
-            without_pods: SourceHealth::recorded(changes, vector, ledgers, &[]).without_pods,
-            awaited_rollback: awaited_rollback(stage, [source], changes),
-        })
-    }
-
-    /// Returns the facts for a person's own pull request, which only the gates hold (V53).
-    pub fn proposed_by_person<K: Resource>(
-        stage: Place<'_, K>,
-        source: Place<'_, K>,
-        vector: &str,
-        is_gated: bool,
-    ) -> Option<(Self, Histories)> {
-        Self::recorded(stage, source, vector, |_| Purpose {
-            origin: Origin::Person,
-            is_gated,
-            requires_running_pod: false,
-            without_pods: BTreeSet::new(),
-            awaited_rollback: None,
-        })
-    }
-
     /// Reads what the two Stages have recorded. They show neither the stage's settings nor the state of a cluster.
-    fn recorded<K: Resource>(
+    pub fn recorded<K: Resource>(
         (stage_name, stage): Place<'_, K>,
         (source_name, source): Place<'_, K>,
         vector: &str,
@@ -200,29 +163,6 @@ impl Histories {
     }
 }
 
-/// Says which rollback has to reach git before a release with these `changes` may enter `stage` (V76).
-///
-/// That is any rollback of the stage itself, and one of an `earlier` stage that would withdraw one of the new versions.
-pub fn awaited_rollback<'a, K: Resource + 'a>(
-    (name, stage): Place<'_, K>,
-    earlier: impl IntoIterator<Item = Place<'a, K>>,
-    changes: &[Change],
-) -> Option<String> {
-    ablate!(RollbacksHoldNothing => return None);
-    if Rollback::waiting(stage).is_some() {
-        return Some(format!("a rollback of {name} is waiting, and goes first"));
-    }
-    earlier.into_iter().find_map(|(name, stage)| {
-        let target = Ledger::of(stage).versions(&Rollback::waiting(stage)?.to)?;
-        let history = VersionHistory::of(stage);
-        changes.iter().find_map(|Change { component, to: next, .. }| {
-            let (next, kept) = next.as_ref().zip(target.get(component))?;
-            (!is_same_version(kept, next) && history.had_before(component, kept, next))
-                .then(|| format!("a rollback of {component} {} is waiting in {name}", tag(next)))
-        })
-    })
-}
-
 impl AppFacts {
     pub fn of<K: Resource>(stage: &K, source: Option<&K>, vector: &str, is_retried: bool) -> Option<Self> {
         let in_git = stage.value(&IN_GIT)?;
@@ -240,27 +180,4 @@ impl SourceHealth {
     /// For a vector that comes from no other stage.
     pub const NO_SOURCE: Self =
         Self { failing: None, unreachable: None, unconfirmable: None, without_pods: BTreeSet::new() };
-
-    /// Returns what the earlier stages have recorded about `vector`. `ledgers` begins with that of the source.
-    pub fn recorded(changes: &[Change], vector: &str, ledgers: &[&Ledger], conditions: &[Condition]) -> Self {
-        let mut entries = ledgers.iter().map(|ledger| ledger.entry(vector));
-        let own = entries.next().flatten();
-        // The failure of a component that the stage has already says nothing against the others.
-        let failing = own.filter(|entry| {
-            let failing = entry.failing.iter().flatten();
-            failing.clone().next().is_none()
-                || changes.iter().any(|it| failing.clone().any(|name| *name == it.component))
-        });
-        let mut without_pods = own.map(|entry| entry.without_pods.clone()).unwrap_or_default();
-        for earlier in entries.flatten() {
-            without_pods.retain(|name| earlier.without_pods.contains(name));
-        }
-        let unknown = condition(conditions, READY).filter(|ready| ready.status == "Unknown");
-        Self {
-            failing: failing.and_then(|entry| entry.failure.clone()).map(|it| (it.cause, Some(it.since))),
-            unreachable: unknown.map(|ready| (ready.message.clone(), Some(ready.last_transition_time.0))),
-            unconfirmable: own.and_then(|entry| entry.unconfirmable.clone()),
-            without_pods,
-        }
-    }
 }

@@ -17,7 +17,7 @@ pub mod tags;
 #[cfg(test)]
 mod tests;
 
-pub use candidate::{AppFacts, Candidate, Histories, Place, Settings, SourceHealth, awaited_rollback};
+pub use candidate::{AppFacts, Candidate, Histories, Place, Purpose, Settings, SourceHealth};
 pub use consent::{Consent, Origin};
 pub use history::withdrawals;
 

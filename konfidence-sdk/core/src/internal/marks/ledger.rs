@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use konfidence_types::Stage;
 use konfidence_types::extension::Extension;
 use kube::Resource;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Marked;
@@ -21,9 +22,7 @@ pub const LEDGER: Extension<Ledger> = Extension::new("konfidence.cloud/versions"
 pub const PASSED: Extension<Vec<(String, BTreeSet<String>)>> = Extension::new("konfidence.cloud/passed");
 
 /// Maximum number of vectors in each of the two.
-const MAX_ENTRIES: usize = 12;
-/// Size of a ledger from which it forgets all but its two newest entries, the oldest first.
-const MAX_BYTES: usize = 32 << 10;
+pub const MAX_ENTRIES: usize = 12;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -163,9 +162,10 @@ pub struct Arrival {
 }
 
 /// A commit in the team's repository. Nothing has verified its texts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[non_exhaustive]
+#[schemars(rename = "StageCommit")]
 pub struct Commit {
     /// The first digits of its id.
     pub id: String,
@@ -206,31 +206,6 @@ impl Ledger {
         let differing = changes.iter().filter_map(|change| Some((&change.component, change.to.as_ref()?)));
         Some(if changes.is_empty() { own } else { differing.collect() }.to_string())
     }
-
-    /// Forgets the oldest entries, and what only those have needed.
-    pub fn trim(&mut self, wanted: &str) {
-        self.entries.truncate(MAX_ENTRIES);
-        loop {
-            let overtaken = self.overtaken.as_ref().map(|overtaken| &overtaken.vector);
-            self.assembled.retain(|vector, _| {
-                vector == wanted
-                    || Some(vector) == overtaken
-                    || self.entries.iter().any(|entry| entry.vector == *vector)
-            });
-            let versions = self.assembled.values().flat_map(Versions::iter);
-            let used: BTreeSet<_> = versions.map(|(name, version)| source_key(name, version)).collect();
-            self.sources.retain(|key, _| used.contains(key));
-            if self.entries.len() <= 2 || serde_json::to_string(self).is_ok_and(|text| text.len() <= MAX_BYTES) {
-                return;
-            }
-            self.entries.pop();
-        }
-    }
-}
-
-/// Returns the key of a version in [`Ledger::sources`].
-pub fn source_key(component: &str, version: &str) -> String {
-    format!("{component}={}", crate::internal::versions::tag(version))
 }
 
 /// Notes that the vector of a Stage has passed `checks`, if the Stage is released through git.

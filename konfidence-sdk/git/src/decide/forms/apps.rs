@@ -9,7 +9,7 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::version_history::is_withdrawn;
+use konfidence_sdk_core::internal::marks::version_history::{Departure, Entry, VersionHistory, is_withdrawn};
 use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
 use konfidence_sdk_core::kernel::Step;
 use konfidence_types::deployer::DeployerReason::{ChangedInGit, Deploying, Replaced};
@@ -31,6 +31,14 @@ use crate::{GitReleases, glob};
 impl Form for App {
     fn follows_git(&self) -> bool {
         true
+    }
+
+    fn argument(&self, view: &View) -> String {
+        format!("{} --to {}", view.stage.name_any(), view.landscape)
+    }
+
+    fn name(&self, view: &View) -> String {
+        format!("{}/{}", view.landscape, view.stage.name_any())
     }
 
     fn first_steps(&self, view: &View, now: Timestamp) -> Option<Steps> {
@@ -91,6 +99,10 @@ impl Form for App {
         next_stages.filter_map(|next| Versions::in_name(InGit::of(next.stage.as_deref()?).present()?)).collect()
     }
 
+    fn versions_at_set_up(&self) -> Option<Versions> {
+        Versions::in_name(self.in_git.first_vector()?)
+    }
+
     fn kubeconfig(&self, cluster: &str) -> Option<&String> {
         self.kubeconfigs.get(cluster)
     }
@@ -118,7 +130,7 @@ impl Form for App {
     /// With many apps, a link on each would hide the remarks that matter, so this is only a warning.
     fn remark(&self, view: &View, release: &Release) -> Option<String> {
         // A force-push that removes a rollback looks like this too.
-        if release.is_adopted && view.history().has_taken_again(&Versions::in_name(&release.vector)?) {
+        if release.is_adopted && has_taken_again(&view.history(), &Versions::in_name(&release.vector)?) {
             return Some(format!(
                 "warning: someone has committed {} again, although this stage had gone back from it",
                 release.vector
@@ -155,6 +167,15 @@ impl Form for App {
         let owners: Vec<_> = homes.filter_map(|pattern| glob::find(&pattern, &path)?.app).collect();
         if owners.is_empty() { is_in_same_commit || has_word(file, &app) } else { owners.contains(&&*app) }
     }
+}
+
+/// Returns whether the stage has one of `versions` again after it had withdrawn that.
+fn has_taken_again(history: &VersionHistory, versions: &Versions) -> bool {
+    versions.iter().any(|(component, version)| {
+        let [present, before, ..] = history.entries(component) else { return false };
+        let is_disputed = |entry: &Entry| entry.departure == Some(Departure::WithdrawnBefore);
+        present.version == version && is_disputed(present) && !before.is_withdrawn()
+    })
 }
 
 /// Returns `path` with a placeholder for the name of `app`. The `app` in `apps/` is not that name.

@@ -30,6 +30,14 @@ impl Form for Components {
         false
     }
 
+    fn argument(&self, view: &View) -> String {
+        format!("stage/{}", view.stage.name_any())
+    }
+
+    fn name(&self, view: &View) -> String {
+        view.stage.name_any()
+    }
+
     fn last_steps(&self, view: &View, now: Timestamp) -> Steps {
         dropping::tell_assembly(view, now)
     }
@@ -47,7 +55,7 @@ impl Form for Components {
             let is_accepted = !is_revert && names(view.comment(), &name_of_hotfix(&name, &hotfix.version));
             let remedy = format!(
                 "release a version that includes the fix, or overwrite the hotfix with `konfidence resume stage/{}`",
-                view.name()
+                self.name(view)
             );
             let message = format!("committing {name} {next} would undo the hotfix {}; {remedy}", hotfix.version);
             (is_in_git && undoes && !is_accepted)

@@ -1,4 +1,4 @@
-//! The two forms of a project. [`of`] is the only place that chooses between them, and the other rules ask its result.
+//! The two forms of a project. [`of`] chooses between them, and the other rules ask its result. `load::forms` does the same for reads.
 //!
 //! | | `apps` | `components` |
 //! |---|---|---|
@@ -44,6 +44,12 @@ pub(super) fn of(view: &View) -> &dyn Form {
 pub(super) trait Form {
     /// Returns whether every version begins as a commit to the first stage, and people may add commits to pull requests.
     fn follows_git(&self) -> bool;
+
+    /// Returns how a command names the Stage.
+    fn argument(&self, view: &View) -> String;
+
+    /// Returns how a message names the Stage.
+    fn name(&self, view: &View) -> String;
 
     /// Returns the steps that have to end before anything else is decided, if there are any.
     fn first_steps(&self, _view: &View, _now: Timestamp) -> Option<Steps> {
@@ -93,6 +99,11 @@ pub(super) trait Form {
     /// Returns the versions to which the Stage's history has to reach back.
     fn needed_versions(&self, _view: &View) -> Vec<Versions> {
         Vec::new()
+    }
+
+    /// Returns the versions that git had at the Stage's set-up.
+    fn versions_at_set_up(&self) -> Option<Versions> {
+        None
     }
 
     /// Returns the kubeconfig of another cluster.

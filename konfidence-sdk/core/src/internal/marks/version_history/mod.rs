@@ -11,19 +11,11 @@ use serde::{Deserialize, Serialize};
 use super::Marked;
 use super::apps::{IN_GIT, InGit, LegacyWithdrawal};
 use super::configuration::id;
-use crate::internal::eligibility::tags::is_higher;
 use crate::internal::named::is_same_version;
-use crate::internal::versions::{Versions, tag};
+use crate::internal::versions::Versions;
 
 /// Stage: written by the domain `git`.
 pub const VERSION_HISTORY: Extension<VersionHistory> = Extension::new("konfidence.cloud/version-history");
-
-/// Maximum number of versions of one component.
-const MAX_VERSIONS: usize = 128;
-/// Maximum number of whole vectors.
-const MAX_VECTORS: usize = 64;
-/// Maximum size of all versions of a stage together, in bytes.
-const MAX_BYTES: usize = 16 << 10;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -78,16 +70,6 @@ pub enum Departure {
     Unknown,
 }
 
-/// What is known about the commit of a recorded history, when the log is read anew.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ancestry {
-    /// It is an ancestor of the head, so nothing was removed.
-    Kept,
-    /// It is none, so there has been a force-push.
-    Rewritten,
-    Unknown,
-}
-
 /// The departure of an earlier stage from one version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Withdrawal {
@@ -106,12 +88,12 @@ impl Withdrawal {
 }
 
 impl Entry {
-    fn is_withdrawn(&self) -> bool {
+    pub fn is_withdrawn(&self) -> bool {
         self.departure == Some(Departure::Withdrawn)
     }
 
     /// Counts one more departure. A withdrawn version stays withdrawn.
-    fn depart(&mut self, departure: Departure) {
+    pub fn depart(&mut self, departure: Departure) {
         self.departure = Some(if self.is_withdrawn() { Departure::Withdrawn } else { departure });
         self.departures = self.departures.saturating_add(1);
     }
@@ -149,7 +131,7 @@ impl VersionHistory {
         history
     }
 
-    fn entries(&self, component: &str) -> &[Entry] {
+    pub fn entries(&self, component: &str) -> &[Entry] {
         self.components.get(component).map_or(&[], Vec::as_slice)
     }
 
@@ -181,15 +163,6 @@ impl VersionHistory {
         whole.map_or_else(|| self.has_withdrawn_one_of(versions), Entry::is_withdrawn)
     }
 
-    /// Returns whether the stage has one of `versions` again after it had withdrawn that.
-    pub fn has_taken_again(&self, versions: &Versions) -> bool {
-        versions.iter().any(|(component, version)| {
-            let [present, before, ..] = self.entries(component) else { return false };
-            let is_disputed = |entry: &Entry| entry.departure == Some(Departure::WithdrawnBefore);
-            present.version == version && is_disputed(present) && !before.is_withdrawn()
-        })
-    }
-
     fn has_withdrawn_one_of(&self, versions: &Versions) -> bool {
         versions.iter().filter_map(|(component, version)| self.entry(component, version)).any(Entry::is_withdrawn)
     }
@@ -204,52 +177,6 @@ impl VersionHistory {
         }
         if versions.iter().nth(1).is_some() {
             enter(&mut self.vectors, &id(versions));
-        }
-    }
-
-    /// Lets the next record of `versions` count as a return, as far as they are what later stages had at their set-up.
-    ///
-    /// The stage's own log may begin after those, as it does when its files were created later (V32).
-    pub fn expect_return(&mut self, versions: &Versions, of_later_stages: &[Versions]) {
-        ablate!(OnlyTheLogShowsReturns => return);
-        for (component, version) in versions.iter() {
-            let is_older = of_later_stages.iter().any(|later| later.get(component) == Some(version));
-            if is_older
-                && self.entry(component, version).is_none()
-                && let Some(entries) = self.components.get_mut(component)
-            {
-                let lower = entries.iter().position(|entry| is_higher(tag(&entry.version), tag(version)));
-                entries.insert(lower.unwrap_or(entries.len()), Entry { version: version.into(), ..Entry::default() });
-            }
-        }
-    }
-
-    /// Adds what was `recorded` earlier to a history that was read anew, so that a force-push erases nothing.
-    pub fn keep(&mut self, recorded: &Self, ancestry: Ancestry) {
-        let keeping = Keeping { ancestry, is_cut: self.is_cut, has_merge: recorded.has_merge };
-        for (component, entries) in &mut self.components {
-            keeping.add(entries, recorded.entries(component));
-        }
-        keeping.add(&mut self.vectors, &recorded.vectors);
-        self.has_merge = recorded.has_merge;
-    }
-
-    /// Forgets the components that `present` lacks, and the oldest versions beyond the limits.
-    pub fn trim(&mut self, present: &Versions) {
-        self.components.retain(|component, _| present.get(component).is_some());
-        self.vectors.truncate(MAX_VECTORS);
-        let share = MAX_BYTES / self.components.len().max(1);
-        for entries in self.components.values_mut() {
-            let mut size = 0;
-            let fitting = entries.iter().take(MAX_VERSIONS).take_while(|entry| {
-                size += entry.version.len() + 16;
-                size <= share
-            });
-            let count = fitting.count().max(2);
-            if count < entries.len() {
-                entries.truncate(count);
-                (self.is_cut, self.is_deep) = (true, true);
-            }
         }
     }
 }
@@ -267,50 +194,6 @@ fn enter(entries: &mut Vec<Entry>, version: &str) {
         entry.departure = Some(Departure::WithdrawnBefore);
     }
     entries.insert(0, entry);
-}
-
-/// What explains why a log that was read anew lacks recorded versions.
-struct Keeping {
-    ancestry: Ancestry,
-    is_cut: bool,
-    has_merge: bool,
-}
-
-impl Keeping {
-    fn add(&self, entries: &mut Vec<Entry>, earlier: &[Entry]) {
-        let find = |entries: &[Entry], known: &Entry| entries.iter().position(|entry| entry.version == known.version);
-        let is_read = |known: &Entry| find(entries, known).is_some();
-        // What git no longer has, after a version that it still has, is missing. Behind a merge, only the newest versions can be.
-        let end_of_missing =
-            if self.has_merge { earlier.iter().position(is_read) } else { earlier.iter().rposition(is_read) };
-        let has_gap = self.is_cut && !earlier.first().is_some_and(is_read);
-        let returned_to = earlier.iter().position(|it| find(entries, it) == Some(0) && it.departure.is_none());
-        for (position, known) in earlier.iter().enumerate() {
-            let read = find(entries, known);
-            let is_missing = read.is_none() && Some(position) < end_of_missing;
-            let departure = match self.ancestry {
-                _ if Some(position) < returned_to => Some(Departure::Withdrawn),
-                Ancestry::Kept => None,
-                Ancestry::Rewritten if is_missing => Some(Departure::Withdrawn),
-                _ => (is_missing || (read.is_none() && has_gap)).then_some(Departure::Unknown),
-            };
-            let mut kept = known.clone();
-            if let Some(departure) = departure.filter(|_| !kept.is_withdrawn()) {
-                kept.depart(departure);
-            }
-            if read == Some(0) && kept.is_withdrawn() {
-                kept.departure = Some(Departure::WithdrawnBefore);
-            }
-            // A version that may still be promoted keeps its place before the older ones.
-            let older = earlier[position..].iter().find_map(|older| find(entries, older));
-            match (read, older.filter(|_| !kept.is_withdrawn())) {
-                (Some(read), _) if entries[read].departures < kept.departures => entries[read] = kept,
-                (Some(_), _) => {}
-                (None, Some(older)) => entries.insert(older.max(1), kept),
-                (None, None) => entries.push(kept),
-            }
-        }
-    }
 }
 
 #[cfg(test)]
