@@ -5,7 +5,7 @@ use konfidence_sdk::types::VectorPromotion;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Route, app_schemas};
+use super::Route;
 use crate::act::Operation;
 use crate::problem::{Answer, Problem};
 use crate::read::Call;
@@ -40,24 +40,19 @@ struct Approving {
     comment: Option<String>,
 }
 
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Table(#[schemars(with = "app_schemas::VersionTable")] VersionTable);
-
 /// What waits for one app and stage.
 #[derive(Serialize, JsonSchema)]
 struct Candidates {
     /// Newest first. Those that have failed in their source come last.
-    #[schemars(with = "Vec<app_schemas::Review>")]
     candidates: Vec<Review>,
 }
 
-async fn table(call: Call) -> Answer<Table> {
+async fn table(call: Call) -> Answer<VersionTable> {
     let stages = versions::stages(&call).await?;
     if stages.is_empty() {
         return Err(Problem::not_found(format!("a project {} that is released through git", call.project)));
     }
-    versions::table(&call, &stages).await.map(Table)
+    versions::table(&call, &stages).await
 }
 
 async fn candidates(call: Call) -> Answer<Candidates> {

@@ -1,6 +1,5 @@
 //! The JSON API. One table of routes serves the requests and generates the OpenAPI document (W7, W12).
 
-mod app_schemas;
 mod apps;
 mod events;
 mod general;

@@ -21,6 +21,13 @@ pub fn document() -> Value {
         let method = if route.is_action() { "post" } else { "get" };
         paths[route.path][method] = operation(route, method, &mut requests, &mut responses);
     }
+    let mut schemas = responses.take_definitions(true);
+    // Clients have been generated from these two as plain lists, and a documented variant would make them `oneOf`.
+    for name in ["KeyChange", "VersionState"] {
+        let variants = schemas[name]["oneOf"].as_array().into_iter().flatten();
+        let values: Vec<_> = variants.map(|variant| &variant["const"]).collect();
+        schemas[name] = json!({"description": schemas[name]["description"], "type": "string", "enum": values});
+    }
     json!({
         "openapi": "3.1.0",
         "info": {"title": "The Konfidence API", "version": env!("CARGO_PKG_VERSION")},
@@ -28,7 +35,7 @@ pub fn document() -> Value {
         "security": [{"token": []}, {"session": []}],
         "paths": paths,
         "components": {
-            "schemas": responses.take_definitions(true),
+            "schemas": schemas,
             "securitySchemes": {
                 "token": {"type": "http", "scheme": "bearer"},
                 "session": {"type": "apiKey", "in": "cookie", "name": "__Host-konfidence"},

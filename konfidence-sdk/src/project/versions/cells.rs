@@ -13,6 +13,7 @@ use konfidence_types::deployer::DeployerReason::{ChangedInGit, WaitingForMerge};
 use konfidence_types::git::COMMIT;
 use konfidence_types::{Condition, Stage, StageReason, condition};
 use kube::ResourceExt;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::LandscapeStage;
@@ -21,8 +22,10 @@ use super::LandscapeStage;
 pub(super) const UNREAD: &str = "?";
 
 /// The state of a version in a stage. The variants are ordered by how urgently they need attention, least urgent first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+/// Later releases may add states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[non_exhaustive]
+#[schemars(rename = "VersionState")]
 pub enum State {
     /// Konfidence has seen the version running in this stage, and has seen no failure since.
     Running,
@@ -71,9 +74,10 @@ impl fmt::Display for State {
 }
 
 /// A cell of the version table: one component's current and upcoming versions in one stage.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
+#[schemars(rename = "VersionCell")]
 pub struct Cell {
     /// The name of the Stage object that this cell describes.
     pub stage_name: String,
@@ -92,8 +96,9 @@ pub struct Cell {
 
 /// A version that a [`Cell`] shows next to the current version, because it is waiting, is being released, or was
 /// aborted or reverted.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
+#[schemars(rename = "NextVersion")]
 pub struct Next {
     /// The component's version, such as an image tag.
     pub version: String,

@@ -8,6 +8,7 @@ use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, RETURNED};
 use konfidence_types::git::UNREADY;
 use konfidence_types::{VectorTemplate, condition};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::LandscapeStage;
@@ -18,8 +19,9 @@ use crate::policy::{GateKind, StageGates};
 use crate::project::commands::with_project;
 
 /// A message below the version table that explains why a version has failed or is waiting.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
+#[schemars(rename = "VersionNote")]
 pub struct Note {
     /// The apps or components that the note is about. The list is empty if the note is about the whole stage.
     pub apps: Vec<String>,

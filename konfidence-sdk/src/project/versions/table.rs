@@ -10,6 +10,7 @@ use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_types::{VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::cells::{self, Cell, Next, State};
@@ -26,7 +27,7 @@ const MAX_WHOLE: usize = 10;
 ///
 /// The table's strings can contain text from the repository or the clusters, so escape them before you display them in
 /// HTML or a terminal.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
 pub struct VersionTable {
     /// The table's columns: the names of the project's Landscapes, ordered so that each stage comes after its source
@@ -42,8 +43,9 @@ pub struct VersionTable {
 }
 
 /// A row of the version table: one component's versions in all stages.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
+#[schemars(rename = "VersionRow")]
 pub struct Row {
     /// The row's label: the name of the app or component, or `APP/COMPONENT` if the app has several components.
     pub name: String,
