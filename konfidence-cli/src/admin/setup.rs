@@ -11,6 +11,7 @@ use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, other_policies
 use konfidence_sdk::application::{Config, Object};
 use konfidence_sdk::git::project::Project;
 use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk::project::{SetupPlan, SetupRequest};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::policy::StagePolicy;
 use kube::Api;
@@ -134,7 +135,7 @@ impl Setup {
             return Box::pin(self.run_for_apps(&apps)).await;
         }
         if let Some(project) = git::project_in(&self.file.with_file_name(FILE))? {
-            return self.run_for_git(&project).await;
+            return Box::pin(self.run_for_components(&project)).await;
         }
         let shown = self.file.display().to_string();
         if !self.file.exists() {
@@ -201,64 +202,58 @@ impl Setup {
 
     async fn run_for_apps(&self, apps: &Apps) -> Result<(), Failure> {
         let cluster = git::apps::connect(&self.cluster, apps).await?;
-        let simulated = git::apps::setup::simulated(&cluster, apps).await?;
+        let simulated = git::apps::simulated::with_applications(&cluster, apps).await?;
         if let Some(apps) = simulated.as_ref().filter(|_| !self.dry_run) {
-            git::apps::setup::create_applications(&cluster, apps).await?;
+            git::apps::simulated::create_applications(&cluster, apps).await?;
         }
-        let mut request = git::apps::setup::request(&cluster, simulated.as_ref().unwrap_or(apps));
+        let plan =
+            git::setup::plan(&cluster, &self.request(&cluster, &simulated.as_ref().unwrap_or(apps).text)?).await?;
+        let namespaces = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
+        let roles = Roles::read(&cluster, &apps.project.name, &apps.project.installation.1, namespaces).await;
+        self.confirm(&cluster, plan, &roles).await
+    }
+
+    async fn run_for_components(&self, file: &Project) -> Result<(), Failure> {
+        let cluster = ClusterArgs { namespace: Some(file.name.clone()), ..self.cluster.clone() }.connect().await?;
+        let namespaces = file.stages.iter().map(|stage| file.namespace_of(stage)).collect();
+        let roles = Roles::read(&cluster, &file.name, &file.installation.1, namespaces).await;
+        let request = self.request(&cluster, &manifest::read_text(&self.file.with_file_name(FILE))?)?;
+        let plan = cluster.in_project(async |project| project.plan_setup_of_components(&request).await).await?;
+        self.confirm(&cluster, plan, &roles).await
+    }
+
+    fn request(&self, cluster: &Cluster, file: &str) -> Result<SetupRequest, Failure> {
+        let mut request = git::setup::request(cluster, file);
         request.credentials = git::setup::given_credentials(self.registry.ca_files())?;
         request.allows_refresh = self.allow_refresh;
         request.hides_pods = self.no_pods;
         request.prunes = self.prune;
         request.auto_join = self.auto_join;
         request.search_namespaces.clone_from(&self.search_namespace);
-        let mut plan = git::apps::setup::plan(&cluster, &request).await?;
-        let lines = git::apps::setup::lines(&plan);
-        let applying = async {
-            let has_to_ask = !self.yes && !plan.loosened_gates().is_empty();
-            if self.allow_loosening || (has_to_ask && ask("Loosen the gates as shown?", false, "--allow-loosening")?) {
-                plan.allow_loosening();
-            }
-            if self.may_close(plan.has_other_pull_requests())? {
-                plan.close_other_pull_requests();
-            }
-            git::apps::setup::apply(&cluster, &plan).await
-        };
-        let namespaces = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
-        let roles = Roles::read(&cluster, &apps.project.name, &apps.project.installation.1, namespaces).await;
-        self.confirm(&lines, applying, &roles).await
+        Ok(request)
     }
 
-    async fn run_for_git(&self, project: &Project) -> Result<(), Failure> {
-        let cluster = ClusterArgs { namespace: Some(project.name.clone()), ..self.cluster.clone() }.connect().await?;
-        let plan =
-            git::setup::Plan::new(&cluster, project, self.registry.ca_files(), self.allow_refresh, !self.no_pods)
-                .await?;
-        let namespaces = project.stages.iter().map(|stage| project.namespace_of(stage)).collect();
-        let roles = Roles::read(&cluster, &project.name, &project.installation.1, namespaces).await;
-        let applying = async { plan.apply(self.may_close(plan.predecessor.has_closable())?).await };
-        Box::pin(self.confirm(&plan.summary, applying, &roles)).await
-    }
-
-    /// Returns whether the pull requests of another installation are to be closed. `--yes` does not confirm that.
-    fn may_close(&self, are_open: bool) -> Result<bool, Failure> {
-        let question = "Has the other installation stopped, so that its pull requests can be closed?";
-        Ok(self.close_pull_requests || (are_open && !self.yes && ask(question, false, "--close-pull-requests")?))
-    }
-
-    /// Shows the `summary` of a project in git, and asks before `applying` it.
-    async fn confirm(
-        &self,
-        summary: &[String],
-        applying: impl Future<Output = Result<Vec<String>, Failure>>,
-        roles: &Roles,
-    ) -> Result<(), Failure> {
+    /// Shows the `plan` of a project in git, and asks before applying it. `--yes` answers only the first question.
+    async fn confirm(&self, cluster: &Cluster, mut plan: SetupPlan, roles: &Roles) -> Result<(), Failure> {
+        let summary = git::setup::lines(&plan);
         summary.iter().try_for_each(|line| self.report(line))?;
         if !self.dry_run {
             if !ask("Apply it?", self.yes, "--yes")? {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
-            applying.await?.iter().try_for_each(|line| self.report(line))?;
+            let confirms =
+                |is_due: bool, question, flag| Ok::<_, Failure>(is_due && !self.yes && ask(question, false, flag)?);
+            if self.allow_loosening
+                || confirms(!plan.loosened_gates().is_empty(), "Loosen the gates as shown?", "--allow-loosening")?
+            {
+                plan.allow_loosening();
+            }
+            let question = "Has the other installation stopped, so that its pull requests can be closed?";
+            if self.close_pull_requests || confirms(plan.has_other_pull_requests(), question, "--close-pull-requests")?
+            {
+                plan.close_other_pull_requests();
+            }
+            git::setup::apply(cluster, &plan).await?.iter().try_for_each(|line| self.report(line))?;
         }
         roles.gaps.iter().try_for_each(|gap| self.report(&format!("warning: {gap}")))?;
         for line in roles.lines() {

@@ -51,8 +51,6 @@ use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig,
 pub use builder::ProjectBuilder;
 pub use error::ProjectError;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
-#[doc(hidden)]
-pub use git::Predecessor;
 pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
 pub use releases::Endorsed;
 #[cfg(feature = "policy")]

@@ -1,7 +1,7 @@
 //! What `init`, `try`, `setup`, `doctor` and `status` do for a project with `apps`.
 
 pub(crate) mod init;
-pub(crate) mod setup;
+pub(crate) mod simulated;
 pub(crate) mod trial;
 
 use std::path::Path;
@@ -20,6 +20,7 @@ use kube::Api;
 use kube::api::ListParams;
 
 use super::checkout::Checkout;
+use super::setup;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::manifest;
@@ -49,7 +50,10 @@ pub(crate) async fn examine(cluster: &Cluster, apps: &Apps) -> Result<Vec<Result
     let (Some(allowed), Some(_)) = (allowed, secret) else {
         return Ok(vec![Err(format!("the project {} is not set up: run `konfidence setup`", project.name))]);
     };
-    let mut request = setup::request(cluster, setup::simulated(cluster, apps).await?.as_ref().unwrap_or(apps));
+    let mut request = setup::request(
+        cluster,
+        simulated::with_applications(cluster, apps).await?.as_ref().map_or(&apps.text, |it| &it.text),
+    );
     request.hides_pods = !may_read_pods(&allowed, "*");
     let plan = match setup::plan(cluster, &request).await {
         Err(Failure::Refused(why)) => return Ok(vec![Err(why)]),
@@ -83,7 +87,7 @@ async fn lost_by_controllers(cluster: &Cluster, apps: &Apps) -> Result<Vec<Strin
 /// Returns which apps are new or gone in the work tree, if this is the project's checkout. A reader of the status has no token.
 pub(crate) async fn notes_on_checkout(cluster: &Cluster) -> Option<Vec<String>> {
     let apps = in_file(Path::new(FILE)).ok()?.filter(|apps| apps.project.name == cluster.namespace)?;
-    let apps = setup::simulated(cluster, &apps).await.ok()?.unwrap_or(apps);
+    let apps = simulated::with_applications(cluster, &apps).await.ok()?.unwrap_or(apps);
     let branch = &apps.environments[0].target.branch;
     let checkout =
         Checkout::here().ok().filter(|_| apps.environments.iter().all(|stage| stage.target.branch == *branch))?;

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::init;
-use super::setup;
+use super::simulated;
 use crate::cluster::Cluster;
 use crate::console::ConsoleArgs;
 use crate::dev::Dev;
@@ -20,6 +20,7 @@ use crate::embedded::Embedded;
 use crate::failure::Failure;
 use crate::format::{complain, data, say_lines};
 use crate::git::checkout::{Checkout, git};
+use crate::git::setup;
 use crate::name;
 
 /// How long a trial waits for the first status of its Stages. After that it starts anyway, and `status` says why.
@@ -193,8 +194,8 @@ impl Trial {
     /// Sets the project up, and returns the table of its apps and the remarks on those.
     pub(crate) async fn set_up(&self, embedded: &Embedded) -> Result<(String, Vec<String>), Failure> {
         let cluster = Cluster::new(embedded.client(), self.apps.project.name.clone(), embedded.url());
-        setup::create_applications(&cluster, &self.apps).await?;
-        let plan = setup::plan(&cluster, &setup::request(&cluster, &self.apps)).await?;
+        simulated::create_applications(&cluster, &self.apps).await?;
+        let plan = setup::plan(&cluster, &setup::request(&cluster, &self.apps.text)).await?;
         setup::apply(&cluster, &plan).await?;
         await_first_status(&cluster).await?;
         Ok((setup::table(&plan), plan.notes))

@@ -18,7 +18,6 @@ use konfidence_types::{Stage, VectorTemplate, condition};
 use kube::ResourceExt;
 
 pub use self::plan::{SetupPlan, SetupRequest};
-pub use self::predecessor::Predecessor;
 pub use self::setup::SetupHost;
 pub use self::teardown::{TeardownHost, TeardownPlan};
 use super::entry::Entry;

@@ -12,26 +12,24 @@ use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::store::Query;
 
 /// What was found of other installations.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Predecessor {
+pub(super) struct Predecessor {
     /// Whether the project is new to this cluster, although Konfidence has committed to its files.
-    pub is_rebuilt: bool,
+    pub(super) is_rebuilt: bool,
     /// The lines for the plan.
-    pub lines: Vec<String>,
+    pub(super) lines: Vec<String>,
     /// Their open pull requests.
-    pub pull_requests: Vec<OtherPullRequest>,
+    pub(super) pull_requests: Vec<OtherPullRequest>,
 }
 
 impl Predecessor {
     /// Returns whether a confirmation would close a pull request.
-    pub fn has_closable(&self) -> bool {
+    pub(super) fn has_closable(&self) -> bool {
         self.pull_requests.iter().any(|request| !request.goes_back)
     }
 
     /// Closes the pull requests that neither revert nor roll back, and returns a line about each.
-    pub async fn close_pull_requests(&self, git: &dyn Git) -> Vec<String> {
+    pub(super) async fn close_pull_requests(&self, git: &dyn Git) -> Vec<String> {
         let mut lines = Vec::new();
         for request in &self.pull_requests {
             lines.extend(request.close(git).await);
@@ -40,15 +38,11 @@ impl Predecessor {
     }
 }
 
-#[doc(hidden)]
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Searches the repository for the commits and the pull requests of other installations.
     ///
     /// `targets` are those that the set-up gives the project, each with the name of its stage.
-    ///
-    /// # Errors
-    /// [`ProjectError::Store`] if a read fails.
-    pub async fn predecessor(
+    pub(super) async fn predecessor(
         &self,
         git: &dyn Git,
         secret: &Secret,

@@ -1,16 +1,18 @@
 //! All that is checked before the first write of a set-up (V63).
 
+use std::sync::Arc;
+
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_types::policy::StagePolicy;
 use serde_json::json;
 
-use super::{SetupPlan, SetupRequest, summary};
-use crate::git::project::credentials;
+use super::{AppWrites, Predecessor, SetupPlan, SetupRequest, Writes, summary};
 use crate::git::project::internal::{
     Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
     secret_with, some_of,
 };
+use crate::git::project::{Project as ProjectFile, credentials};
 use crate::policy::internal::mistake_in_check;
 use crate::project::entry::Entry;
 use crate::project::git::apps::PlannedStage;
@@ -19,7 +21,7 @@ use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::store::{Key, Namespace, ObjectStore, Query};
 
-fn refused(why: impl std::fmt::Display) -> PushesError {
+pub(super) fn refused(why: impl std::fmt::Display) -> PushesError {
     PushesError::Refused(format!("{why}; nothing was changed"))
 }
 
@@ -38,10 +40,7 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         let entry = self.entry(false);
         let apps = parse(&request.file, &self.name).map_err(PushesError::Invalid)?;
         let record = entry.choices(&apps, request).await?;
-        let stored =
-            self.store.get_live(&Key::<Secret>::new(&apps.project.installation.0, apps.project.secret())).await?;
-        let secret =
-            secret_with(&apps.project, &apps.environments[0].target.url, stored.as_deref(), &request.credentials);
+        let secret = self.secret(&apps.project, &apps.environments[0].target.url, request).await?;
         let landscapes = entry.landscapes().await?;
         let recorded = recorded(&entry.targets(&landscapes).await?, &landscapes);
 
@@ -76,26 +75,57 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
             (is_read_only || stage.unmatched().is_some()) && changes.changed.contains(&stage.to_string())
         });
         let header = ["app".into()].into_iter().chain(apps.environments.iter().map(|stage| stage.name.clone()));
-        Ok(SetupPlan {
-            table: [vec![header.collect()], expansion.table()].concat(),
-            notes: expansion.remarks.clone(),
-            findings: [summary::findings(&expansion, &changes, &gates), examination.findings, others].concat(),
-            project: self.name.clone(),
-            git: request.git.clone(),
+        let findings = [summary::findings(&expansion, &changes, &gates), examination.findings, others].concat();
+        let writes = AppWrites {
             stages: PlannedStage::all(&expansion),
-            may_loosen: false,
-            may_close: false,
-            predecessor,
             removed: if request.prunes { changes.gone.values().cloned().collect() } else { Vec::new() },
             stopped: stopped.map(|stage| Key::new(&stage.environment.namespace, &stage.app)).collect(),
             auto_join: record
                 .auto_join
                 .then(|| expansion.namespace_for_new_apps(&changes, !request.hides_pods, &record)),
-            summary,
             secret,
             common,
             gates,
+        };
+        Ok(SetupPlan {
+            table: [vec![header.collect()], expansion.table()].concat(),
+            notes: expansion.remarks.clone(),
+            findings,
+            ..self.plan(request, summary, predecessor, Writes::Apps(Box::new(writes)))
         })
+    }
+
+    /// Returns a plan that has no table, and of which nothing is confirmed yet.
+    pub(super) fn plan(
+        &self,
+        request: &SetupRequest,
+        summary: Vec<String>,
+        predecessor: Predecessor,
+        writes: Writes,
+    ) -> SetupPlan {
+        SetupPlan {
+            table: Vec::new(),
+            notes: Vec::new(),
+            summary,
+            findings: Vec::new(),
+            project: self.name.clone(),
+            git: request.git.clone(),
+            writes,
+            may_loosen: false,
+            predecessor,
+            may_close: false,
+        }
+    }
+
+    /// Returns the project's Secret with the credentials of `request`.
+    pub(super) async fn secret(
+        &self,
+        file: &ProjectFile,
+        url: &str,
+        request: &SetupRequest,
+    ) -> Result<Secret, ProjectError> {
+        let stored = self.store.get_live(&Key::<Secret>::new(&file.installation.0, file.secret())).await?;
+        Ok(secret_with(file, url, stored.as_deref(), &request.credentials))
     }
 }
 
@@ -153,16 +183,25 @@ async fn wait_for_clusters(patience: &mut Patience, host: &impl SetupHost) -> Re
 }
 
 impl Entry<'_> {
-    /// Returns the last set-up's choices with those of `request`. Refuses a namespace that belongs to another project.
-    async fn choices(&self, apps: &Apps, request: &SetupRequest) -> Result<SetupRecord, PushesError> {
-        let mut record = SetupRecord::default();
-        for name in apps.environments.iter().map(|stage| &*stage.namespace).chain([self.project]) {
-            let Some(live) = self.store.get_live(&Key::<Namespace>::cluster(name)).await? else { continue };
-            apps.project.require_own(&live).map_err(refused)?;
-            if name == self.project {
-                record = live.value(&GIT_SETUP).unwrap_or_default();
-            }
+    /// Refuses if the project's namespace, or that of one of its `stages`, belongs to another project. Returns the project's.
+    pub(super) async fn require_own_namespaces(
+        &self,
+        file: &ProjectFile,
+        stages: Vec<String>,
+    ) -> Result<Option<Arc<Namespace>>, PushesError> {
+        let mut last = None;
+        for name in stages.iter().chain([&file.name]) {
+            last = self.store.get_live(&Key::<Namespace>::cluster(name)).await?;
+            last.iter().try_for_each(|live| file.require_own(live)).map_err(refused)?;
         }
+        Ok(last)
+    }
+
+    /// Returns the last set-up's choices with those of `request`.
+    async fn choices(&self, apps: &Apps, request: &SetupRequest) -> Result<SetupRecord, PushesError> {
+        let stages = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
+        let own = self.require_own_namespaces(&apps.project, stages).await?;
+        let mut record = own.and_then(|own| own.value(&GIT_SETUP)).unwrap_or_default();
         record.auto_join = request.auto_join.unwrap_or(record.auto_join);
         if !request.search_namespaces.is_empty() {
             record.search_namespaces = request.search_namespaces.iter().cloned().collect();

@@ -1,8 +1,10 @@
-//! The set-up of a project with `apps`, in two steps: a plan that changes nothing, and the writes that carry it out.
+//! The set-up of a project, in two steps: a plan that changes nothing, and the writes that carry it out.
 //!
-//! `checks` makes the plan, `summary` describes it, and `writes` applies it.
+//! For a project with `apps`, `checks` makes the plan, `summary` describes it, and `writes` applies it. `components` does all
+//! that for the other form.
 
 mod checks;
+mod components;
 mod summary;
 mod writes;
 
@@ -12,8 +14,8 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::Stage;
 use serde_json::Value;
 
-use super::Predecessor;
 use super::apps::PlannedStage;
+use super::predecessor::Predecessor;
 use crate::git::project::internal::GateChanges;
 use crate::git::{Clusters, Credentials, Git};
 use crate::store::Key;
@@ -91,13 +93,22 @@ pub struct SetupPlan {
     pub findings: Vec<Result<String, String>>,
     project: String,
     git: Arc<dyn Git>,
+    writes: Writes,
+    may_loosen: bool,
+    predecessor: Predecessor,
+    may_close: bool,
+}
+
+enum Writes {
+    Apps(Box<AppWrites>),
+    Components(Box<components::ComponentWrites>),
+}
+
+struct AppWrites {
     secret: Secret,
     common: Vec<Value>,
     stages: Vec<PlannedStage>,
     gates: GateChanges,
-    may_loosen: bool,
-    predecessor: Predecessor,
-    may_close: bool,
     removed: Vec<Key<Stage>>,
     /// The Stages that become held or read-only, and so would leave a pull request behind.
     stopped: Vec<Key<Stage>>,
@@ -108,7 +119,10 @@ pub struct SetupPlan {
 impl SetupPlan {
     /// Returns one message for each gate or check that the setup would remove or could make less strict.
     pub fn loosened_gates(&self) -> &[String] {
-        &self.gates.loosened
+        match &self.writes {
+            Writes::Apps(writes) => &writes.gates.loosened,
+            Writes::Components(_) => &[],
+        }
     }
 
     /// Confirms that the setup may remove or weaken the gates that [`loosened_gates`](Self::loosened_gates) lists.

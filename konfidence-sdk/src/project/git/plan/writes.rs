@@ -4,7 +4,7 @@ use konfidence_types::policy::{StagePolicy, StagePolicySpec};
 use konfidence_types::{Conditions, condition};
 use kube::ResourceExt;
 
-use super::SetupPlan;
+use super::{AppWrites, SetupPlan, Writes};
 use crate::git::project::internal::{APPS_JOINED, FROM_FILE, PolicyChange};
 use crate::project::entry::Entry;
 use crate::project::git::{Patience, SetupHost};
@@ -33,45 +33,60 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             );
             return Err(PushesError::Refused(why).into());
         }
-        Ok(Box::pin(self.entry(false).carry_out(plan, host)).await?)
+        match &plan.writes {
+            Writes::Apps(writes) => Ok(Box::pin(self.entry(false).carry_out(plan, writes, host)).await?),
+            Writes::Components(writes) => {
+                let closed = plan.close_confirmed().await;
+                Ok([closed, self.set_up_git(&writes.file, &writes.versions, &writes.objects, host).await?].concat())
+            }
+        }
+    }
+}
+
+impl SetupPlan {
+    /// Closes the pull requests of another installation if the admin has confirmed that, and returns a line about each.
+    async fn close_confirmed(&self) -> Vec<String> {
+        if self.may_close { self.predecessor.close_pull_requests(&*self.git).await } else { Vec::new() }
     }
 }
 
 impl Entry<'_> {
-    async fn carry_out(&self, plan: &SetupPlan, host: &impl SetupHost) -> Result<Vec<String>, PushesError> {
-        for object in &plan.common {
+    async fn carry_out(
+        &self,
+        plan: &SetupPlan,
+        writes: &AppWrites,
+        host: &impl SetupHost,
+    ) -> Result<Vec<String>, PushesError> {
+        for object in &writes.common {
             host.apply(object).await?;
         }
-        for change in &plan.gates.policies {
+        for change in &writes.gates.policies {
             self.write_policy(&change.name, change.before.as_ref(), &change.meanwhile).await?;
         }
         self.wait_for_policies(host).await?;
 
-        let mut lines = Vec::new();
-        if plan.may_close {
-            lines.extend(plan.predecessor.close_pull_requests(&*plan.git).await);
+        let mut lines = plan.close_confirmed().await;
+        for stage in &writes.removed {
+            lines.extend(self.remove_with_pull_request(stage, &*plan.git, Some(&writes.secret)).await?);
         }
-        for stage in &plan.removed {
-            lines.extend(self.remove_with_pull_request(stage, &*plan.git, Some(&plan.secret)).await?);
-        }
-        self.apply_stages(&plan.stages, host).await?;
-        for stage in &plan.stopped {
-            lines.extend(self.close_pull_request(stage, &*plan.git, Some(&plan.secret)).await?);
+        self.apply_stages(&writes.stages, host).await?;
+        for stage in &writes.stopped {
+            lines.extend(self.close_pull_request(stage, &*plan.git, Some(&writes.secret)).await?);
         }
 
-        for PolicyChange { name, meanwhile, after, .. } in &plan.gates.policies {
+        for PolicyChange { name, meanwhile, after, .. } in &writes.gates.policies {
             match after {
                 Some(after) => self.write_policy(name, Some(meanwhile), after).await?,
                 None => _ = self.policies().lift_as(&Key::new(self.project, name), &host.author().await?.name).await?,
             }
         }
         lines.extend(self.wait_for_policies(host).await?);
-        if let Some(namespace) = &plan.auto_join {
+        if let Some(namespace) = &writes.auto_join {
             host.apply(namespace).await?;
             lines.extend(self.wait_for_new_apps(host).await?);
         }
-        let held = plan.stages.iter().filter(|stage| stage.is_held).count();
-        let following = plan.stages.len() - held;
+        let held = writes.stages.iter().filter(|stage| stage.is_held).count();
+        let following = writes.stages.len() - held;
         let others = if held == 0 {
             String::new()
         } else {
