@@ -39,9 +39,9 @@ If the current folder contains a konfidence.yaml, -n defaults to the project in 
 
 To use this program as the kubectl plugin `kubectl konfidence`, put it in $PATH as kubectl-konfidence.";
 
-/// Promotes your apps from stage to stage, with gates, checks and automatic rollback
+/// Promotes apps from stage to stage, with gates, checks and automatic rollback
 #[derive(Parser)]
-#[command(name = "konfidence", version, after_help = EXIT_CODES)]
+#[command(name = "konfidence", version, after_long_help = EXIT_CODES)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -83,9 +83,9 @@ enum Command {
     Override(policy::Override),
     Report(policy::Report),
     Lift(policy::Lift),
-    /// Let a flow follow its source again after a rollback or a manual promotion has held it
+    /// A flow: let it follow its source again after a rollback or a manual promotion has held it
     Release(configs::ConfigArgs),
-    /// Stop a flow from starting promotions, or a template from assembling vectors
+    /// A flow or a template: stop it from starting promotions or assembling vectors, until `konfidence resume`
     ///
     /// Work that is already in progress finishes.
     ///
@@ -94,12 +94,14 @@ enum Command {
     ///
     /// With plan/NAME or run/NAME, this command is the same as `konfidence upgrade suspend`.
     Suspend(configs::SuspensionArgs),
-    /// Resume a suspended flow or template, or allow a git commit that waits for your confirmation
+    /// A flow, a template or an app: end its suspension, or allow a held git commit that could lose data
     ///
     /// For promotion through git, `resume APP --to STAGE` resumes the app's promotions to that stage if they are
-    /// suspended. If they are not, it allows a commit that Konfidence has held back because the commit could lose data
-    /// or overwrite someone's change, such as the revert of a database version. `konfidence status` tells you when this
-    /// is needed.
+    /// suspended.
+    ///
+    /// Warning: if they are not suspended, the same command allows a commit that Konfidence has held back because the
+    /// commit could lose data or overwrite someone's change, such as the revert of a database version. Read
+    /// `konfidence status` first, which names that risk.
     ///
     /// For a pushed application, `resume stage/NAME` ends the suspension of drift correction and applies the stage's
     /// vector again, which undoes manual changes in the cluster.

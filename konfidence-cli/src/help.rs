@@ -1,10 +1,45 @@
-//! The first screen: the commands in groups by task, with the everyday ones first.
+//! The help of the program itself: `-h` has the commands that most people need, and `--help` has all of them in groups by task.
 
 use std::fmt::Write;
 
 use clap::Command;
 
-/// Each heading with its commands. A test sees to it that none is missing.
+/// What `-h` shows. The descriptions are shorter than the commands' own, so that no line is wrapped in 80 columns.
+const FIRST_SCREEN: [(&str, &[(&str, &str)]); 3] = [
+    (
+        "To start, in a checkout of your deployment repository",
+        &[
+            ("init", "Find your apps and stages, and write konfidence.yaml"),
+            ("try", "Try promotions on a temporary clone, without a cluster"),
+            ("install", "Install the controllers in a cluster"),
+            ("setup", "Set up the project in that cluster"),
+        ],
+    ),
+    (
+        "For each day",
+        &[
+            ("status", "Show each app's version in each stage, and what is waiting"),
+            ("diff", "Show what a waiting version would change"),
+            ("approve", "Let a waiting version into a stage"),
+            ("reject", "Keep a waiting version out of a stage"),
+            ("history", "Show who released what, and when"),
+        ],
+    ),
+    (
+        "On call",
+        &[
+            ("rollback", "Return a stage to the last version that ran well"),
+            ("abort", "Stop a release that is under way"),
+            ("freeze", "Block promotions to a stage, until `konfidence unfreeze`"),
+            ("explain", "Show why something is waiting or has failed"),
+            ("doctor", "Check the set-up, the repository and the clusters"),
+        ],
+    ),
+];
+
+const POINTER: &str = "`konfidence --help` lists all commands. Each command has its own --help.";
+
+/// Each heading of `--help` with its commands. A test sees to it that none is missing.
 const GROUPS: [(&str, &[&str]); 8] = [
     ("Everyday commands", &["status", "diff", "approve", "reject", "rollback", "history", "explain", "impact", "push"]),
     (
@@ -40,28 +75,44 @@ Run pipelines or fleet upgrades:
     konfidence pipeline --help
     konfidence upgrade --help";
 
-/// Returns `root` with a help that lists its commands in those groups.
+/// Returns `root` with both forms of its help.
 pub(crate) fn grouped(root: Command) -> Command {
     let styles = root.get_styles();
     let (heading, literal) = (styles.get_header(), styles.get_literal());
-    let mut groups = String::new();
-    for (title, names) in GROUPS {
-        _ = writeln!(groups, "{heading}{title}:{heading:#}");
-        for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-            _ = writeln!(groups, "  {literal}{:<10}{literal:#}  {about}", command.get_name());
+    let group = |title: &str, commands: Vec<(&str, String)>| {
+        let mut text = format!("{heading}{title}:{heading:#}");
+        for (name, about) in commands {
+            _ = write!(text, "\n  {literal}{name:<10}{literal:#}  {about}");
         }
-        groups.push('\n');
-    }
+        text
+    };
+    let short = FIRST_SCREEN
+        .map(|(title, commands)| group(title, commands.iter().map(|&(name, about)| (name, about.into())).collect()));
+    let about = |name: &str| {
+        root.find_subcommand(name).and_then(Command::get_about).map(ToString::to_string).unwrap_or_default()
+    };
+    let long = GROUPS.map(|(title, names)| group(title, names.iter().map(|&name| (name, about(name))).collect()));
     let template = format!(
-        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{WAYS}\n\n{groups}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{{before-help}}{heading}Options:{heading:#}\n{{options}}{{after-help}}"
     );
     root.help_template(template)
+        .before_help(format!("{}\n\n{POINTER}", short.join("\n\n")))
+        .before_long_help(format!("{WAYS}\n\n{}", long.join("\n\n")))
 }
 
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
+
+    #[test]
+    fn the_short_help_fits_on_a_screen_and_names_real_commands() {
+        let mut root = super::grouped(crate::Cli::command());
+        let help = root.render_help().to_string();
+        assert!(help.lines().count() <= 30 && help.lines().all(|line| line.len() <= 80), "{help}");
+        for (name, _) in super::FIRST_SCREEN.iter().flat_map(|(_, commands)| *commands) {
+            assert!(root.find_subcommand(name).is_some() && help.contains(&format!("\n  {name} ")), "{name}");
+        }
+    }
 
     #[test]
     fn every_command_is_in_one_group() {

@@ -23,7 +23,7 @@ use crate::wait::Watch;
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 const PLACES: &[Kind] = &[Kind::Stages, Kind::Landscapes, Kind::Environments];
 
-/// Block all promotions to a stage or a landscape, for example during an incident
+/// A stage or a landscape: block all promotions to it, for example during an incident
 ///
 /// The freeze lasts until you run `konfidence unfreeze`, or until the time of --for has passed. It does not stop a
 /// rollout that is already under way; use `konfidence abort` for that. If you use `konfidence pipeline`, you can also
@@ -91,7 +91,7 @@ impl Freeze {
     }
 }
 
-/// End a freeze that `konfidence freeze` has started, so that promotions can continue
+/// A stage or a landscape: let promotions into it again after `konfidence freeze`
 #[derive(Args)]
 pub(crate) struct Unfreeze {
     /// What to unfreeze, written as it was for `konfidence freeze`, such as landscape/prod, stage/NAME, or an app
@@ -134,7 +134,7 @@ impl Unfreeze {
     }
 }
 
-/// Remove a policy, so that its gates no longer block promotions
+/// A policy: remove it, so that its gates no longer block promotions
 ///
 /// Deleting a policy with kubectl is not enough: its stages then stay closed to promotions, so that an accidental
 /// deletion lets nothing through. This command also works for a policy that has already been deleted.

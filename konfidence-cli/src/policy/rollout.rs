@@ -24,7 +24,7 @@ use crate::{name, wording};
 const CONFIRMATION: Duration = Duration::from_secs(35);
 const PACE: Duration = Duration::from_millis(250);
 
-/// Pause a stage's rollout at its current step and traffic share, until `konfidence continue`
+/// A rollout: keep it at its current step and traffic share, until `konfidence continue`
 #[derive(Args)]
 pub(crate) struct Pause {
     /// stage/NAME or stage/LANDSCAPE/NAME
@@ -55,7 +55,7 @@ impl Pause {
     }
 }
 
-/// Continue a paused rollout, or approve the step at which a rollout is waiting
+/// A rollout: let it go on after `konfidence pause`, or approve the step at which it is waiting
 #[derive(Args)]
 pub(crate) struct Continue {
     /// stage/NAME or stage/LANDSCAPE/NAME

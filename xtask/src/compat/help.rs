@@ -21,7 +21,9 @@ pub(super) fn commands() -> TaskResult<Promises> {
     while let Some(command) = commands.pop() {
         let mut words = command.split(' ');
         let mut program = Command::new(program::built(words.next().unwrap_or_default())?);
-        let help = program::output(program.env_clear().args(words).arg("-h"))?;
+        // The short help of `konfidence` itself has only the most used commands.
+        let flag = if command == "konfidence" { "--help" } else { "-h" };
+        let help = program::output(program.env_clear().args(words).arg(flag))?;
         commands.extend(read(&command, &help, &mut promises));
     }
     let hidden = hidden_flags_of_explain(&promises)?;
@@ -44,7 +46,7 @@ fn hidden_flags_of_explain(shown: &Promises) -> TaskResult<Vec<String>> {
     Ok(hidden)
 }
 
-/// Adds the promises of one short help of clap, and returns the subcommands.
+/// Adds the promises of one help of clap, and returns the subcommands.
 fn read(command: &str, help: &str, promises: &mut Promises) -> Vec<String> {
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: ")).unwrap_or_default();
     let usage = pattern(r"(--[\w-]+)( <[^>]+>)?|\[[^\]]*\]").replace_all(usage, "$1");
