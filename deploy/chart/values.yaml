@@ -33,7 +33,7 @@ domains:
   landscape:
     enabled: true
   assembly:
-    # Lets the controllers get Secrets and reach `registries`: see docs/assembly/reference.md.
+    # Lets the controllers get Secrets and reach `registries`: see docs/promotion/reference.md.
     enabled: false
     # Whether templates without the annotation konfidence.cloud/mode are assembled too.
     assembleByDefault: false
@@ -43,14 +43,14 @@ domains:
       # Peers that may send notifications. Empty: all.
       from: []
   delivery:
-    # Needs the Gateway API, a Gateway and a deployer: see docs/routing/gateway.md. Its flags go into `extraEnv`.
+    # Needs the Gateway API, a Gateway and a deployer: see docs/routing/guide.md. Its flags go into `extraEnv`.
     enabled: false
   deployer:
-    # Lets Flux or Argo CD run vectors: see docs/routing/deployer.md. Needs delivery. The templates are in the release's
+    # Lets Flux or Argo CD run vectors: see docs/routing/guide.md. Needs delivery. The templates are in the release's
     # namespace, unless `namespace` names another.
     enabled: false
   policy:
-    # Gates and rollouts: see docs/policy/guide.md. The templates of Jobs are in the release's namespace, unless `namespace`
+    # Gates and rollouts: see docs/policy/reference.md. The templates of Jobs are in the release's namespace, unless `namespace`
     # names another.
     enabled: false
     # The servers that checks may name, such as `main: http://prometheus.monitoring:9090`.
@@ -119,7 +119,7 @@ registries:
   # accounts, wherever no Secret has credentials. See serviceAccountAnnotations.
   provider: ""
   # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the controllers' own logins or
-  # credential helpers: see docs/assembly/registries.md.
+  # credential helpers: see docs/logins.md.
   loginSecret: ""
   # A Secret in the release's namespace whose key ca.crt has the certificates of the registries' private authorities.
   caSecret: ""

@@ -1,4 +1,4 @@
-# A project whose vectors Konfidence assembles from two images and promotes to a stage. docs/assembly/guide.md pushes the
+# A project whose vectors Konfidence assembles from two images and promotes to a stage. docs/promotion/guide.md pushes the
 # images to the registry of `konfidence dev --with-registry localhost:5050`.
 apiVersion: v1
 kind: Namespace

@@ -1,5 +1,5 @@
 # A template for Flux and an assembled vector with the components `manifests`, `web` and `cart`. For your own application,
-# change the list `images`. docs/routing/first-release.md creates the account and the Secret that it names.
+# change the list `images`. docs/routing/guide.md creates the account and the Secret that it names.
 apiVersion: v1
 kind: ConfigMap
 metadata:

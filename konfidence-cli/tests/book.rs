@@ -149,9 +149,9 @@ fn the_guide_of_assembly_shows_what_its_commands_print() {
     fs::write(&manifest, read("examples/assembly/shop.yaml")).expect("a file");
     let dev = Dev::start(&["--with-registry", &host, "--apply", manifest.to_str().expect("text")]);
 
-    let guide = read("docs/assembly/guide.md");
+    let guide = read("docs/promotion/guide.md");
     let local =
-        guide.split("\n## Push the images").nth(1).and_then(|rest| rest.split("\n## Use it in a cluster").next());
+        guide.split("\n### Push the images").nth(1).and_then(|rest| rest.split("\n### Use it in a cluster").next());
     let blocks: Vec<_> = local.expect("the sections").split("```").skip(1).step_by(2).collect();
     let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder").display();
     for (number, script) in blocks.iter().enumerate().filter_map(|(at, block)| Some((at, block.strip_prefix("sh\n")?)))

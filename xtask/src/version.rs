@@ -14,7 +14,7 @@ const PLACES: [(&str, &str); 7] = [
     ("deploy/chart/Chart.yaml", r"(?m)^(version: |appVersion: ).+"),
     ("docs/openapi/openapi.json", r#"(?m)^( {4}"version": ")[^"]+"#),
     ("docs/application/guide.md", IMAGE),
-    ("docs/application/start.md", IMAGE),
+    ("docs/install.md", IMAGE),
     ("docs/git/components.md", IMAGE),
     ("docs/git/guide.md", IMAGE),
 ];

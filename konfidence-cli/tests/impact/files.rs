@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::{Repository, hash_in};
 
-const GUIDE: &str = include_str!("../../../docs/application/forecast.md");
+const GUIDE: &str = include_str!("../../../docs/impact/guide.md");
 const RENDER: &str =
     "helm template shop chart >main.yaml; helm template shop chart --set claim=false,token=PLANTED-2 >branch.yaml";
 const COMPARE: &str = "konfidence impact --from main.yaml branch.yaml";

@@ -7,7 +7,7 @@
 //!   Konfidence API ─► kube-apiserver ◄──────── controllers ◄──► registry ◄── oras
 //! ```
 //!
-//! The Gateways are those of `docs/routing/two-hops.md`, and the templates those of `examples/deployer`. Each of the two
+//! The Gateways are those of `docs/routing/reference.md`, and the templates those of `examples/deployer`. Each of the two
 //! tests shows many facts, because starting these programs costs more than any of them.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]

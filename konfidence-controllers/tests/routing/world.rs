@@ -51,7 +51,7 @@ impl World {
         let hook = Some(("http://127.0.0.1:8081".to_owned(), HOOK_TOKEN.to_owned()));
         let registry = Distribution::start(Options { login: Login::Password, hook, ..Options::default() }).unwrap();
         fs::write(folder.join("login"), registry.docker_config().to_string()).unwrap();
-        let login = documented_in("routing/deployer.md", "extraEnv:").replace("registry.example", registry.host());
+        let login = documented_in("routing/reference.md", "extraEnv:").replace("registry.example", registry.host());
         fs::write(folder.join("login.yaml"), login).unwrap();
         shell.run(&format!(
             "for name in {SYSTEM} kratix-platform-system kokumi argocd; do kubectl create namespace $name; done

@@ -1,4 +1,4 @@
-//! Traefik as both Gateways of `docs/routing/two-hops.md`, in a [network namespace](crate::network).
+//! Traefik as both Gateways of `docs/routing/reference.md`, in a [network namespace](crate::network).
 
 use std::fs;
 use std::path::Path;
@@ -68,13 +68,14 @@ impl Traefik {
 /// by the template `flux` and served as `dev.bakery.example`.
 pub fn manifests() -> Result<String, Error> {
     let mut manifests = vec![CLUSTER.replace("ADDRESS", ADDRESS)];
-    for page in ["two-hops.md", "gateway.md", "deployer.md"] {
+    for page in ["reference.md", "guide.md"] {
         let path = format!("{}/../../docs/routing/{page}", env!("CARGO_MANIFEST_DIR"));
         let page = fs::read_to_string(&path).map_err(Error::file(format!("read {path}")))?;
         let blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
-        manifests.extend(
-            blocks.filter(|block| block.starts_with("apiVersion:") && !block.contains("AppProject")).map(str::to_owned),
-        );
+        // These two are for Argo CD, and for a deployer of one's own.
+        let is_for_flux = |block: &str| !block.contains("AppProject") && !block.contains("vectordeployments/status");
+        manifests
+            .extend(blocks.filter(|block| block.starts_with("apiVersion:") && is_for_flux(block)).map(str::to_owned));
     }
     Ok(manifests.join("---\n"))
 }

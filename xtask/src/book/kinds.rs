@@ -24,8 +24,14 @@ const KEYWORDS: [(&str, &str); 11] = [
 
 /// Notes for the kinds whose fields depend on an optional domain.
 const NOTES: [(&str, &str); 2] = [
-    ("Stage", "Promotion writes `spec.vector`, and [delivery](../routing/concepts.md) writes the status."),
-    ("VectorTemplate", "Only an [assembled](../assembly/concepts.md) template builds, verifies and signs vectors."),
+    (
+        "Stage",
+        "Promotion writes `spec.vector`, and [delivery](../routing/reference.md#how-delivery-works) writes the status.",
+    ),
+    (
+        "VectorTemplate",
+        "Only an [assembled](../promotion/reference.md#how-assembly-works) template builds, verifies and signs vectors.",
+    ),
 ];
 
 /// Generates the pages, named after their kinds.

@@ -1,19 +1,17 @@
-//! The part of the book for a team that only releases its own application. It has to stay short, and to make sense to
-//! a reader who has seen no other part.
+//! The pages for a team that only releases or checks its own application. They have to stay short, and to make sense to
+//! a reader who has seen no other part of the book.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::links::SUMMARY;
 use super::{captures, regex};
 use crate::generated::Files;
 
-/// The heading of the part in the table of contents.
-const HEADING: &str = "# Other ways: check or deploy";
-/// Maximum number of words in the pages of the part, counted as `wc -w` does.
-const WORD_LIMIT: usize = 22_000;
+const PAGES: [&str; 3] = ["docs/application/guide.md", "docs/application/reference.md", "docs/impact/guide.md"];
+/// Maximum number of words in those pages, counted as `wc -w` does.
+const WORD_LIMIT: usize = 16_000;
 
 /// The terms of templates, pipelines and upgrades. Some kinds are also ordinary words, so only their capital counts.
 static FOREIGN_TERM: LazyLock<Regex> = LazyLock::new(|| {
@@ -39,31 +37,20 @@ static EXEMPT_TEXT: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Reports the terms of other parts that the team's pages use, and whether these pages are too long.
 pub(super) fn faults(files: &Files) -> Vec<String> {
-    let pages = pages(files);
-    if pages.is_empty() {
-        return vec![format!("{SUMMARY}: list the team's pages below the heading `{HEADING}`")];
-    }
-    let mut faults = Vec::new();
+    let pages: Vec<_> = PAGES.iter().filter_map(|page| files.get_key_value(*page)).collect();
+    let missing = PAGES.iter().filter(|page| !files.contains_key(**page));
+    let mut faults: Vec<_> =
+        missing.map(|page| format!("{page} is gone: correct PAGES in xtask/src/book/team.rs")).collect();
     for (page, text) in &pages {
         for term in foreign_terms(text) {
-            faults.push(format!("{page}: a team does not know the term `{term}`; move that fact to a later part"));
+            faults.push(format!("{page}: a team does not know the term `{term}`; move that fact to another page"));
         }
     }
     let words: usize = pages.iter().map(|(_, text)| text.split_whitespace().count()).sum();
     if words > WORD_LIMIT {
-        faults.push(format!("{SUMMARY}: the pages below `{HEADING}` have {words} words; shorten them to {WORD_LIMIT}"));
+        faults.push(format!("{} have {words} words; shorten them to {WORD_LIMIT}", PAGES.join(", ")));
     }
     faults
-}
-
-/// Returns path and content of the pages between the heading and the next one. A missing page is a broken link.
-fn pages(files: &Files) -> Vec<(&String, &String)> {
-    let summary = files.get(SUMMARY).map_or("", String::as_str);
-    let below_heading = summary.lines().skip_while(|line| *line != HEADING).skip(1);
-    let entries = below_heading.take_while(|line| !line.starts_with('#'));
-    let link = regex(r"\]\(([^)]+)\)");
-    let paths = entries.flat_map(|entry| captures(&link, entry));
-    paths.filter_map(|path| files.get_key_value(&format!("docs/{path}"))).collect()
 }
 
 /// Returns the terms in what the author has written, which leaves out what a command prints.
@@ -94,13 +81,7 @@ mod tests {
 
     /// Returns the faults of a book in which the team's second page has `text`, and its first page one word.
     fn faults_with(text: &str) -> Vec<String> {
-        let summary = format!("[Start](c.md)\n{HEADING}\n\n- [A](a.md)\n  - [B](b.md)\n\n# Operation\n- [C](c.md)");
-        let files = [
-            (SUMMARY, &*summary),
-            ("docs/a.md", "Push."),
-            ("docs/b.md", text),
-            ("docs/c.md", "A pipeline has Orders."),
-        ];
+        let files = [(PAGES[0], "Push."), (PAGES[1], text), (PAGES[2], ""), ("docs/c.md", "A pipeline has Orders.")];
         faults(&files.map(|(path, text)| (path.to_owned(), text.to_owned())).into())
     }
 
@@ -116,7 +97,7 @@ mod tests {
         ] {
             let faults = faults_with(text);
             assert_eq!(faults.len(), 1, "{text}: {faults:?}");
-            assert!(faults[0].starts_with("docs/b.md") && faults[0].contains(&format!("`{term}`")), "{faults:?}");
+            assert!(faults[0].starts_with(PAGES[1]) && faults[0].contains(&format!("`{term}`")), "{faults:?}");
         }
     }
 
@@ -135,9 +116,9 @@ mod tests {
     }
 
     #[test]
-    fn a_renamed_heading_does_not_turn_the_check_off() {
-        let files = [(SUMMARY, "# For teams\n- [A](a.md)"), ("docs/a.md", "Push.")];
+    fn a_renamed_page_does_not_turn_the_check_off() {
+        let files = [(PAGES[0], ""), (PAGES[1], ""), ("docs/a.md", "Push.")];
         let faults = faults(&files.map(|(path, text)| (path.to_owned(), text.to_owned())).into());
-        assert!(faults.len() == 1 && faults[0].contains(HEADING), "{faults:?}");
+        assert!(faults.len() == 1 && faults[0].contains(PAGES[2]), "{faults:?}");
     }
 }

@@ -28,12 +28,9 @@ const GUARDS: &[Row] = {
 
         // The tests run the commands of these pages.
         ("docs", &[]),
-        ("docs/application/guide.md", &[Pods]),
-        ("docs/application/side-by-side.md", &[Pods]),
+        ("docs/application/guide.md", &[Pods, Commands]),
         ("docs/clusters/guide.md", &[Clusters]),
-        ("docs/routing/deployer.md", &[Image]),
-        ("docs/routing/first-release.md", &[Cluster]),
-        ("docs/routing/gateway.md", &[Gateways]),
+        ("docs/routing", &[Cluster, Gateways, Image]),
         ("docs/upgrading.md", &[Chart]),
 
         ("examples", &[Commands]),

@@ -117,8 +117,7 @@ async fn d146_the_written_job_pushes_with_its_openid_token_and_cannot_approve() 
         -addext subjectAltName=DNS:localhost -addext basicConstraints=critical,CA:FALSE")
         .ok();
     let (_provider, issuer) = packages.provider_with_tls(&work.folder).await;
-    let page =
-        include_str!("../../../../docs/projects.md").split("```yaml").nth(1).unwrap().split("```").next().unwrap();
+    let page = include_str!("../../../../docs/logins.md").split("```yaml").nth(1).unwrap().split("```").next().unwrap();
     let mut config: Value = serde_saphyr::from_str(page).unwrap();
     config["jwt"][0]["issuer"]["url"] = issuer.clone().into();
     config["jwt"][0]["issuer"]["certificateAuthority"] = work.sh("cat tls.crt").ok().into();

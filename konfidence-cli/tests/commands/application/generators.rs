@@ -4,7 +4,7 @@ use browser::node::Packages;
 
 use super::{CHART, Work, assert_refused};
 
-const PAGE: &str = include_str!("../../../../docs/application/generators.md");
+const PAGE: &str = include_str!("../../../../docs/application/guide.md");
 
 /// Returns the script below a heading of the page.
 fn recipe(heading: &str) -> &'static str {

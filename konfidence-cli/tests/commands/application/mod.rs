@@ -31,6 +31,13 @@ const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/own-appli
 const CHART: (&str, &str) = ("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");
 const CONFIG: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: config}}";
 
+/// Returns the blocks `sh` in a section of the guide.
+fn commands_of(heading: &str) -> impl Iterator<Item = &'static str> {
+    let mut sections = include_str!("../../../../docs/application/guide.md").split("\n## ");
+    let section = sections.find(|section| section.starts_with(heading)).unwrap();
+    section.split("```").filter_map(|it| it.strip_prefix("sh\n"))
+}
+
 /// A user's repository, and perhaps a server.
 struct Work {
     folder: PathBuf,

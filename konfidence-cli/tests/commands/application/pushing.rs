@@ -14,8 +14,7 @@ const STORE: &str = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: d
 #[test]
 fn the_page_takes_a_folder_through_dev_an_approval_and_prod() {
     let Some(work) = Work::with(&[]).map(Work::serving) else { return };
-    let blocks =
-        include_str!("../../../../docs/application/try.md").split("```").filter_map(|it| it.strip_prefix("sh\n"));
+    let blocks = super::commands_of("Try it without a cluster");
     let script = blocks.collect::<String>().replace("localhost:5050/shop", "$R");
     let printed = work.sh(&format!("cp -R $SAMPLE/kustomize deploy\n{script}konfidence doctor")).ok();
     assert_has(

@@ -3,11 +3,9 @@
 use super::{Work, assert_has, assert_refused};
 use crate::support::eventually;
 
-const PAGE: &str = include_str!("../../../../docs/application/services.md");
-
-/// Returns the first blocks of the page as one script.
+/// Returns the first blocks of the guide's section as one script.
 fn page(blocks: usize) -> String {
-    let all = PAGE.split("```").filter_map(|it| it.strip_prefix("sh\n"));
+    let all = super::commands_of("Release each service from its own repository");
     all.take(blocks).collect::<String>().replace("localhost:5050/shop", "$R")
 }
 

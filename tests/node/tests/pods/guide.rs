@@ -1,10 +1,10 @@
-//! The commands of `docs/routing/first-release.md`.
+//! The commands of `docs/routing/guide.md`.
 
 use std::sync::LazyLock;
 
 use crate::shell::{attempt, run};
 
-const PAGE: &str = include_str!("../../../../docs/routing/first-release.md");
+const PAGE: &str = include_str!("../../../../docs/routing/guide.md");
 
 /// Returns the blocks in `language` of the section whose heading begins with `heading`.
 pub(crate) fn blocks(heading: &str, language: &str) -> Vec<&'static str> {
@@ -45,6 +45,6 @@ fn the_first_commands_install_two_replicas() {
 #[test]
 #[ignore = "runs on a node, after the tests of `flux`"]
 fn the_last_commands_remove_everything() {
-    run(&commands("Next steps"));
+    run(&commands("Go on, or remove"));
     assert_eq!(run("kubectl get namespaces shop shop-lab konfidence-system --ignore-not-found"), "");
 }

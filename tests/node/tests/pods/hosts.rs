@@ -1,4 +1,4 @@
-//! Two landscapes on one listener of the real Traefik, set up as `docs/routing/gateway.md` says.
+//! Two landscapes on one listener of the real Traefik, set up as `docs/routing/guide.md` says.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -9,7 +9,7 @@ use crate::guide::{self, blocks_of};
 use crate::project::Project;
 use crate::shell::{attempt, run, until};
 
-const PAGE: &str = include_str!("../../../../docs/routing/gateway.md");
+const PAGE: &str = include_str!("../../../../docs/routing/guide.md");
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// The Gateway that the cluster has, and an edge on it for the inner Gateway of `north`.

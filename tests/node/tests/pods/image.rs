@@ -116,9 +116,9 @@ fn the_console_answers_from_its_pod(it: &Project) {
     assert!(stage.contains("Serving") && !stage.contains("needs more permissions"), "{stage}");
 }
 
-/// Applies the AppProject of `docs/routing/deployer.md` for a project, after the `sed` script `edit`.
+/// Applies the AppProject of `docs/routing/guide.md` for a project, after the `sed` script `edit`.
 fn admit_in_argo_cd(it: &Project, edit: &str) {
-    let page = include_str!("../../../../docs/routing/deployer.md");
+    let page = include_str!("../../../../docs/routing/guide.md");
     let block = page.split("```").find(|block| block.contains("kind: AppProject")).unwrap();
     let manifest = block.split_once('\n').unwrap().1.replace("bakery", it.name);
     run(&format!("sed '{edit}' <<'END' | kubectl apply -f -\n{manifest}\nEND"));

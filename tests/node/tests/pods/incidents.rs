@@ -1,4 +1,4 @@
-//! `docs/application/on-call.md`, beside plain Helm where that has an equivalent. `tests/node/incidents/team.sh` has the commands.
+//! `docs/application/guide.md`, beside plain Helm where that has an equivalent. `tests/node/incidents/team.sh` has the commands.
 
 use crate::applications;
 use crate::shell::run;

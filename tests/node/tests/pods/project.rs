@@ -74,7 +74,7 @@ impl Project {
         until(&self.kubectl(&format!(r#"get vectordeployments -o "jsonpath={select}""#)), "dev-")
     }
 
-    /// Pushes a chart from `helm create`, changed as `docs/routing/deployer.md` says and then by the script `edit`. From
+    /// Pushes a chart from `helm create`, changed as `docs/routing/guide.md` says and then by the script `edit`. From
     /// then on the project's vectors are assembled from that chart and the image `web`.
     pub(crate) fn assemble_with_chart(&self, edit: &str) {
         let name = self.name;

@@ -1,16 +1,15 @@
-//! The sample beside its previous version: `docs/application/side-by-side.md`.
+//! The sample beside its previous version: `docs/application/guide.md`.
 
 use std::sync::Once;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::install;
 use super::sample::{Requests, Sample, request, request_at};
+use super::{PAGE, install};
 use crate::guide::blocks_of;
 use crate::shell::{run, until};
 use crate::{killer, rollouts};
 
-const PAGE: &str = include_str!("../../../../../docs/application/side-by-side.md");
 const PAUSE: Duration = Duration::from_millis(500);
 pub(crate) const PORT: u16 = 8010;
 pub(super) const SPLIT: &str = "echo 'sideBySide: [cart, web]' >>$top/konfidence.yaml\n";
@@ -81,9 +80,11 @@ fn enforce(sample: &Sample, policy: &str) {
 
 /// Runs the first two sections in the folder of the guide before them, to which `go` leads.
 pub(super) fn follow_the_guide(go: &str) {
-    let [push, preview, release] = blocks_of(PAGE, "2.", "sh")[..] else { panic!("the section has changed") };
+    let [push, preview, release] = blocks_of(PAGE, "Try a version", "sh")[..] else {
+        panic!("the section has changed")
+    };
     let ask = "kubectl get --raw /api/v1/namespaces/shop-dev/services/web:80/proxy/";
-    run(&[go, blocks_of(PAGE, "1.", "sh")[0], push].concat());
+    run(&[go, blocks_of(PAGE, "Choose what runs", "sh")[0], push].concat());
     // The check can pass a moment before the deployer has seen that the pods are ready.
     until("konfidence status -n shop", "check answers has passed");
     let status = until("konfidence status -n shop", "3 verify: now");
@@ -190,7 +191,7 @@ fn release_side_by_side(sample: &Sample) -> Released {
     assert_answered(&requests, &[1]);
 
     // The next version waits for an approver, while the active one is scaled.
-    let policy = blocks_of(PAGE, "2.", "sh")[0].split("END").nth(1).unwrap().replace("keepPrevious: 1h", "");
+    let policy = blocks_of(PAGE, "Try a version", "sh")[0].split("END").nth(1).unwrap().replace("keepPrevious: 1h", "");
     enforce(sample, &policy);
     let active = run(&sample.kubectl("get deployments -o name | grep web"));
     let unchanged = worker_generations(sample);
@@ -241,7 +242,7 @@ fn there_and_back(sample: &Sample) {
     assert_answered(&outside, &[4]);
     assert_answered(&requests, &[2, 4]);
 
-    enforce(sample, blocks_of(PAGE, "3.", "yaml")[1]);
+    enforce(sample, blocks_of(PAGE, "Shift the traffic", "yaml")[1]);
     let unchanged = worker_generations(sample);
     let refusal = sample
         .release(5, &[SPLIT, &own, ROUTE, "sed -i 's/nc -w 5 db 5432/nc -w 5 db 1/' programs.yaml"].concat())
