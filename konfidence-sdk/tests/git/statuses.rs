@@ -60,6 +60,24 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
 }
 
 #[test]
+fn v95_a_failed_sync_counts_when_its_version_returns() {
+    let world = World::new(&json!({}));
+    world.promote("v2");
+    world.sync(&json!({"operationState": {"phase": "Failed"}}));
+    world.run(900);
+    world.expect("v1", "v1", "failed to sync");
+
+    // Argo CD never sees the revert, so it has no reason to sync again.
+    world.promote("v1");
+    world.annotate("aborted", None);
+    world.promote("v2");
+    world.run(900);
+    world.expect("v2", "v1", "the last sync of Application shop/dev has failed");
+    world.sync(&json!({}));
+    world.expect("v2", "v2", "");
+}
+
+#[test]
 fn v14_what_is_red_briefly_or_from_before_is_not_reverted() {
     let degraded = json!({"health": {"status": "Degraded"}});
     for (before, seconds) in [(&json!({}), 40), (&degraded, 900)] {

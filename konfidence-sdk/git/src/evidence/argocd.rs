@@ -38,17 +38,28 @@ fn is_failing(application: &Body) -> bool {
     has_given_up || is_retrying(application)
 }
 
-/// Returns whether the Application's last sync is known to have had the release's values.
+/// Returns whether the Application's last sync began after the release's commit, and is known to have had its values.
 pub(super) fn is_our_sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> bool {
-    let result = result(application);
-    let mut images = items(&result["resources"]).iter().flat_map(|synced| items(&synced["images"])).map(text);
-    let is_in_sources = |wanted: &str| sources(result).iter().any(|source| mentions(source, wanted));
-    let has_values = match object.synced_revision(check.target) {
+    let resources = items(&result(application)["resources"]);
+    let mut images = resources.iter().flat_map(|synced| items(&synced["images"])).map(text);
+    check.has_new_attempt(object)
+        && (has_synced_values(check, object, application) || images.any(|image| check.is_new_image(image)))
+}
+
+/// Returns whether the Application's last sync is known to have had the release's values, whenever it began.
+fn has_synced_values(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> bool {
+    let is_in_sources = |wanted: &str| sources(result(application)).iter().any(|source| mentions(source, wanted));
+    match object.synced_revision(check.target) {
         Some(commit) => check.has_values(commit),
         // A child gets its values in its spec.
         None => check.changed().any(|changed| is_in_sources(&changed.version.tag)),
-    };
-    check.has_new_attempt(object) && (has_values || images.any(|image| check.is_new_image(image)))
+    }
+}
+
+/// Returns whether the Application's last sync has had the release's values, or git has not been asked about its commit yet.
+fn may_have_synced_values(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> bool {
+    let is_unasked = |commit: &str| check.revisions.is_none_or(|all| !all.contains_key(commit));
+    has_synced_values(check, object, application) || object.synced_revision(check.target).is_some_and(is_unasked)
 }
 
 fn mentions(value: &Value, tag: &str) -> bool {
@@ -159,6 +170,13 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
             } else {
                 (Old, format!("{argo_application} is waiting for a manual sync; run `argocd app sync {name}`"))
             }
+        }
+        // If a failed version returns before Argo CD has seen its revert, the Application is in sync, and no sync begins (V95).
+        "Failed" | "Error"
+            if !check.release.changed.is_empty() && may_have_synced_values(check, object, application) =>
+        {
+            let why = failure(application);
+            (Unhealthy, format!("the last sync of {argo_application} has failed{why}; run `argocd app sync {name}`"))
         }
         _ if text(&application.status["reconciledAt"]) < text(&operation["finishedAt"]) => {
             (Waiting, format!("{argo_application} has synced, but Argo CD has not reassessed its health yet"))
