@@ -30,8 +30,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Lists the waiting versions that are affected because `file` changes their target stage's source, approval or
     /// pull request settings.
     ///
-    /// After the setup, each such version becomes a candidate again under the new settings. The result has one message
-    /// for each version.
+    /// The result has one message for each version, which says what becomes of it after the setup.
     ///
     /// # Errors
     /// [`ProjectError::Store`] if a read fails.
@@ -57,26 +56,27 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         }
         let mut sentences = Vec::new();
         for (landscape, stage, target) in targets {
-            if present.get(&(landscape.into(), stage.into())).is_none_or(|old| *old == rules(target, None)) {
+            let new = rules(target, None);
+            let Some(old) = present.get(&(landscape.into(), stage.into())).filter(|old| **old != new) else {
                 continue;
-            }
+            };
+            let (old, new) = (&old.0, &new.0);
+            let outcome = if target.app.is_some() && new.source.is_none() {
+                format!("but after this setup {landscape} will have no source stage")
+            } else {
+                "and will become a candidate again under the stage's new rules".into()
+            };
+            let drops_approval = old.require_approval && !new.require_approval && old.source == new.source;
+            let of_candidate = if drops_approval {
+                "and still needs an approval, because the stage's new rules apply only to later versions"
+            } else {
+                &outcome
+            };
             let newest = self.candidates(stage, landscape).await?.into_iter().next();
-            let waiting = self.uncommitted(stage, landscape).await?.into_iter().chain(newest);
-            let is_first = target.app.is_some() && rules(target, None).0.source.is_none();
-            sentences.extend(waiting.map(|review| {
-                let version = review.title;
-                if is_first {
-                    format!(
-                        "{version} is waiting for promotion to {landscape}, but after this setup {landscape} will have \
-                         no source stage"
-                    )
-                } else {
-                    format!(
-                        "{version} is waiting for promotion to {landscape}, and will become a candidate again under \
-                         the stage's new rules"
-                    )
-                }
-            }));
+            let uncommitted = self.uncommitted(stage, landscape).await?.into_iter().map(|review| (review, &*outcome));
+            for (review, outcome) in uncommitted.chain(newest.map(|review| (review, of_candidate))) {
+                sentences.push(format!("{} is waiting for promotion to {landscape}, {outcome}", review.title));
+            }
         }
         sentences.dedup();
         Ok(sentences)

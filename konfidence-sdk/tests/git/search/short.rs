@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::events::Event::{self, *};
 use super::facts::Writer;
-use super::starts::{APPROVAL, STARTS, Start, WAY_BACK};
+use super::starts::{APPROVAL, DIRECT, STARTS, Start, WAY_BACK};
 use super::world::World;
 use super::{explore, ready};
 
@@ -212,6 +212,19 @@ fn v48_a_waiting_version_is_offered_again_under_new_rules() {
     story("prod waits for a merge", &[RequireApproval], "1.0.0", "1.1.0 waits for approval");
     story("prod waits for a freeze", &[AddStage, Open, Approve], "1.1.0", "1.1.0 | 1.1.0 | 1.1.0 | 1.1.0");
     story("prod waits for an approval", &[PruneStaging, Approve], "1.1.0", "");
+}
+
+#[test]
+fn v48_a_candidate_keeps_needing_its_approval() {
+    let world = World::restore(Start::named("prod waits for an approval").world());
+    let mut settings = world.facts().settings.clone();
+    settings.prod = DIRECT.into();
+    let plan = world.run(|running| running.set_up(settings)).unwrap();
+    assert!(matches!(&plan[..], [line] if line.contains("still needs an approval")), "{plan:?}");
+    world.run(|running| running.settle()).unwrap();
+    assert_eq!(world.facts().present("prod").version, "1.0.0");
+    world.play(&[Approve]);
+    assert_eq!(world.facts().present("prod").version, "1.1.0");
 }
 
 #[test]
