@@ -13,7 +13,8 @@ pub(crate) fn blocks(heading: &str, language: &str) -> Vec<&'static str> {
 
 /// Does the same for another page.
 pub(crate) fn blocks_of(page: &'static str, heading: &str, language: &str) -> Vec<&'static str> {
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let of_level = |level: &str| page.split(level).find(|section| section.starts_with(heading));
+    let section = of_level("\n## ").or_else(|| of_level("\n### ")?.split("\n## ").next()).unwrap();
     let blocks = section.split("```").skip(1).step_by(2);
     blocks.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
 }

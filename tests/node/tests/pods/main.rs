@@ -134,30 +134,30 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only kills` runs it"]
     rollouts_survive_kills_on_real_pods: ["rollouts::they_end"], ["applications::side_by_side::it_ends"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_time_of_a_rollback: ["rollouts::measure"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_time_of_a_rollback_without_the_hub: ["clusters::protection::measure"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_times_of_a_push: ["applications::figures::measure_pushes_of"], ["applications::figures::measure_responses"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_times_side_by_side: ["applications::figures::measure_side_by_side"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_time_against_a_baseline: ["applications::figures::measure_against"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_time_of_an_abort: ["sequences::figures::measure"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_time_to_a_first_release: ["install::measure"];
 
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_times_of_services: ["applications::figures::measure_services"];
-    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    #[ignore = "a benchmark that needs root; tests/bench/README.md has the command"]
     the_time_and_cost_of_neighbours: ["neighbours::figures::measure"];
 }
 
