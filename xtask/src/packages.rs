@@ -46,7 +46,7 @@ fn lacks(package: &Package, list: &str) -> TaskResult<Vec<String>> {
     let readme = if is_part(&package.name) { "PARTS.md" } else { "README.md" };
     let missing = ["LICENSE", readme].into_iter().filter(|name| list.lines().all(|file| file != *name));
     let mut faults: Vec<_> = missing.map(|name| format!("the package has no {name}")).collect();
-    if !is_part(&package.name) && package.metadata["docs"]["rs"]["all-features"] != true {
+    if package.metadata["docs"]["rs"]["all-features"] != true {
         faults.push("add [package.metadata.docs.rs] with all-features = true".to_owned());
     }
     let held: BTreeSet<_> = list.lines().filter_map(|file| package.folder().join(file).canonicalize().ok()).collect();
@@ -67,6 +67,8 @@ fn included(source: &str) -> Vec<&str> {
 }
 
 /// Builds the crates from their packages and from the last commit, outside the checkout, and runs the demo of both.
+///
+/// It also builds the documentation of each package alone, with the features that docs.rs will choose for it.
 pub(crate) fn install(root: &Path) -> TaskResult {
     let (scratch, target) = (files::scratch()?, program::target_directory()?);
     let (outside, published) = (scratch.path(), workspace::published(root)?);
@@ -95,6 +97,11 @@ pub(crate) fn install(root: &Path) -> TaskResult {
     for package in published.iter().filter(|package| package.targets("bin").next().is_none() && !is_part(&package.name))
     {
         succeed(&mut cargo(&["check", "--package", &package.name, "--features=k8s-openapi/v1_36"]))?;
+    }
+    for package in &published {
+        let features = package.metadata["docs"]["rs"]["features"].as_array().into_iter().flatten();
+        let mut doc = cargo(&["doc", "--no-deps", "--all-features", "--package", &package.name]);
+        succeed(doc.args(features.filter_map(|it| it.as_str()).map(|it| format!("--features={it}"))))?;
     }
     let (folder, repository) = (format!("konfidence-cli-{VERSION}"), format!("file://{}", root.display()));
     for source in [["--path", &folder, "--bins"], ["--git", &repository, "konfidence-cli"]] {

@@ -3,7 +3,7 @@
 use konfidence_sdk_core::kernel::{Classified, RefusalClass};
 use konfidence_sdk_core::store::StoreError;
 
-/// Why [`roll_back`](super::roll_back) or [`resume`](super::resume) has changed nothing. Its text has the remedy.
+/// Why a rollback or a resume has changed nothing. Its text has the remedy.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refusal {
