@@ -29,7 +29,8 @@ use crate::{git, name};
 ///
 /// For promotion through git, the rollback is a commit, or a pull request if the stage uses pull requests. The stage's
 /// flow is then held until its source has a new version, so the bad version is not promoted again. If you repeat
-/// the command before its target has run or failed, it keeps that target; --version goes further back at once.
+/// the command before the earlier version has run or failed, it goes back to that same version. To go further back,
+/// name a version with --version.
 ///
 /// A rollback is a promotion, so gates can delay it. The command adds your approval, overrides the gates that you have
 /// permission to override, and prints what the rollback is still waiting for.

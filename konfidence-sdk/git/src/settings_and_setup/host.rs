@@ -89,9 +89,9 @@ impl HostSetup<'_> {
         }));
         findings.extend(self.names(|it| it.auto_merge && rules.dismisses_reviews).map(|stages| {
             Warning(format!(
-                "the branch {branch} takes only pull requests that are up to date, and has \"Dismiss stale approvals\" or \
-                 requires an approval of the last push, so each update of a pull request for {stages} needs a new review; \
-                 turn one of those settings off"
+                "each update of a pull request for {stages} needs a new review on the git host, because the branch {branch} \
+                 takes only pull requests that are up to date; either drop that rule, or turn off both \"Dismiss stale \
+                 approvals\" and the required approval of the last push"
             ))
         }));
         findings.extend(has_pull_requests.then(|| match rules.lacking_permissions.as_deref() {

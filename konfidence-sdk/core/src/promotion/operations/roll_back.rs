@@ -52,9 +52,9 @@ impl Reconciler<Promotions> {
     /// [`promote`](Self::promote), the flow is put on hold, so that the source's vector is not promoted again. If a
     /// rollback to the same vector is already pending, that promotion is returned instead of a new one.
     ///
-    /// A Stage that is released through git also skips a vector that was failing when it was replaced. There, a repeated
-    /// request returns the earlier promotion until its vector has run or failed, and a rollback ends without effect if
-    /// git gets another vector first.
+    /// Three more rules apply to a Stage that is released through git. A vector that was failing when it was replaced
+    /// does not count as good. A repeated request returns the same promotion until the good vector has run again or has
+    /// failed. And the rollback ends without effect if someone commits another vector before the rollback reaches git.
     ///
     /// If `from` is given, the Stage's `spec.vector` must still be that vector. This keeps a repeated request from
     /// rolling back twice.

@@ -189,9 +189,9 @@ impl Draft {
     fn add_shared_files(&mut self, files: &FieldPattern, pins: &[&Pin<'_>], project: &str) {
         if let Some(fields) = pins::fields_by_key(files, pins) {
             self.notes.push(format!(
-                "each image or version key in the files that match the pattern becomes a separate app; to promote \
-                 them together as one app, give their entry in `apps` a `name`, and replace {APP} with * in its \
-                 fields"
+                "the files that match the pattern have several versions, and each of them becomes a separate app; to \
+                 promote them together as one app, give the entry under `apps` a `name`, and replace {APP} with * in its \
+                 list `fields`"
             ));
             self.add(None, fields, Vec::new());
         } else {
