@@ -67,7 +67,7 @@ fn assert_exported(queries: &[String], exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 27] = [
+const CAUSES: [(&str, &str, &str, &str); 31] = [
     ("AgentSilent", "cluster_last_contact_timestamp_seconds", r#"cluster="eu""#, "60x20"),
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
@@ -87,6 +87,10 @@ const CAUSES: [(&str, &str, &str, &str); 27] = [
     ("GitRepositoryFailing", "git_stages_failing", r#"repository="git.example/deploy",cause="AccessRefused""#, "50x20"),
     ("GitReleaseFailed", "git_releases_failed_total", "", "0x10 1x10"),
     ("GitTokenExpiring", "git_stages_token_expiring", r#"repository="git.example/deploy""#, "3x20"),
+    ("GateOverridden", "gate_overrides_total", "", "0x10 1x10"),
+    ("VerificationFailed", "verifications_failed_total", "", "0x10 1x10"),
+    ("PolicyNotReady", "stage_policies", r#"reason="Invalid""#, "1x20"),
+    ("NotificationsFailing", "notifications_failed_total", "", "0+1x20"),
     ("TemplateNotReady", "templates", r#"reason="TagNotFound""#, "1x20"),
     ("PipelineBlocked", "pipeline_stages_waiting", r#"gate="upstream",reason="SignatureInvalid""#, "1x20"),
     ("PipelineUnrecorded", "pipeline_stages_unrecorded", "", "1x20"),
@@ -112,7 +116,7 @@ fn each_alert_fires_for_its_cause_and_no_other() {
     });
     let (shell, rules) = (
         Shell::new(),
-        json!({"groups": groups(&["assembly", "cluster", "delivery", "deployer", "git", "pipeline", "upgrade"])})
+        json!({"groups": groups(&["assembly", "cluster", "delivery", "deployer", "git", "notification", "pipeline", "upgrade"])})
             .to_string(),
     );
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
