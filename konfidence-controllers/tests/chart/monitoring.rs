@@ -114,11 +114,8 @@ fn each_alert_fires_for_its_cause_and_no_other() {
             "exp_samples": [{"labels": format!(r#"{{alertname="Konfidence{alert}"}}"#), "value": 1}],
         }]})
     });
-    let (shell, rules) = (
-        Shell::new(),
-        json!({"groups": groups(&["assembly", "cluster", "delivery", "deployer", "git", "notification", "pipeline", "upgrade"])})
-            .to_string(),
-    );
+    let domains = ["assembly", "cluster", "delivery", "deployer", "git", "notification", "pipeline", "upgrade"];
+    let (shell, rules) = (Shell::new(), json!({"groups": groups(&domains)}).to_string());
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();
     fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();
