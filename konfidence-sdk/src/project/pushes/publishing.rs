@@ -74,8 +74,9 @@ impl Pushes<'_> {
 
     /// Advances a push in the queue of concurrent pushes, and writes any change of the queue to the template's status.
     ///
-    /// Returns the push's next action, such as to go ahead or to keep waiting. The boolean in the result is `true` if the first stage is
-    /// free, which means that the rollout of the template's latest vector has completed, failed or been aborted there.
+    /// Returns the push's next action, such as to go ahead or to keep waiting. The boolean in the result is `true` if
+    /// the first stage is free, which means that the rollout of the template's latest vector has completed, failed or been
+    /// aborted there.
     pub async fn take_turn(
         &self,
         turn: &mut Turn,

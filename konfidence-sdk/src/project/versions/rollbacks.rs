@@ -34,7 +34,9 @@ pub enum RollbackState {
 }
 
 impl RollbackState {
-    /// Returns the state of `promotion`, or `None` if `stage` is not released through git. Fetch `promotion` first and `stage` afterwards, so that the Stage is not the older of the two.
+    /// Returns the state of `promotion`, or `None` if `stage` is not released through git.
+    ///
+    /// Fetch `promotion` first and `stage` afterwards, so that the Stage is not the older of the two.
     pub fn of(promotion: &VectorPromotion, stage: &Stage) -> Option<Self> {
         let (present, to, phase) = (in_git(stage)?, &promotion.spec.vector, Phase::of_promotion(promotion));
         let is_wanted = promoted_by(stage) == Key::of(promotion).to_string();
