@@ -45,10 +45,10 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
     push("other.example/cart:1").fails(2, &["is not a valid tag for the image"]);
     assert_eq!(log(), "begin\n");
 
-    push("broken").fails(6, &[]);
+    assert_eq!(push("broken").code, Some(6));
     eventually("the revert", || log().contains("revert"));
     // The job runs again.
-    push("broken").fails(6, &[]);
+    assert_eq!(push("broken").code, Some(6));
     eventually("the second revert", || log().matches("revert").count() == 2);
     bash("oras push --plain-http $SHOP/web:1.1.0 dev.yaml; kubectl -n shop annotate vectortemplate git konfidence.cloud/refresh=1").ok();
     eventually("the followed tag", || log().contains("web 1.1.0"));
