@@ -86,6 +86,27 @@ pub struct Serving {
     pub stamp: String,
 }
 
+/// Returns the earliest start of a `soak` in `source`, given the components that `vector` would change in `target` (V49).
+///
+/// A component that is scaled to zero in the source does not matter while the target has its version already.
+///
+/// # Errors
+/// Which of those components has had no pod, as the predicate of a sentence about the source.
+pub fn first_pod(source: &Stage, vector: &str, target: Option<&Stage>, soak: GoDuration) -> Result<Timestamp, String> {
+    let ledger = if soak == GoDuration::ZERO { Ledger::default() } else { Ledger::of(source) };
+    let Some(entry) = ledger.entry(vector).filter(|entry| !entry.first_pods.is_empty()) else {
+        return Ok(Timestamp::MIN);
+    };
+    let present = target.and_then(|target| Ledger::of(target).present());
+    let changes = present.zip(ledger.versions(vector)).map(|(present, next)| present.changes_to(&next));
+    let is_changed = |name: &String| changes.as_ref().is_none_or(|all| all.iter().any(|it| it.component == *name));
+    entry.first_pods.iter().filter(|(name, _)| is_changed(name)).try_fold(Timestamp::MIN, |latest, (name, time)| {
+        time.map(|time| time.max(latest)).ok_or_else(|| {
+            format!("has {name} scaled to zero, and a soak counts only while a pod runs the version; scale it up")
+        })
+    })
+}
+
 impl Serving {
     /// Reads `stage` for a `soak`, which counts only while a pod runs the vector (V49).
     ///

@@ -133,6 +133,7 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
             entry.failure = watch.own_failure.as_ref().map(|cause| entry.failure.take().unwrap_or_else(|| new(cause)));
         }
         entry.without_pods.clone_from(&committed.without_pods);
+        note_first_pods(view, &mut entry, now);
     }
     if let Some(watch) = watch.filter(|_| view.loss().is_none()) {
         entry.unconfirmable.clone_from(&watch.unconfirmable);
@@ -155,6 +156,17 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     ledger.sources.extend(record.sources.clone());
     trim(&mut ledger, &view.wanted.vector);
     Some(ledger)
+}
+
+/// Notes which components still wait for their first pod, and when the others have got it (V49).
+fn note_first_pods(view: &View, entry: &mut Entry, now: Timestamp) {
+    if !view.target.flow.as_ref().is_some_and(|flow| flow.require_running_pod) {
+        return entry.first_pods.clear();
+    }
+    for time in entry.first_pods.values_mut() {
+        time.get_or_insert(to_the_second(now));
+    }
+    entry.first_pods.extend(entry.without_pods.iter().map(|name| (name.clone(), None)));
 }
 
 /// Returns whether a component whose pods have failed has no ready pod yet. Scaling it to zero is no recovery (V46).

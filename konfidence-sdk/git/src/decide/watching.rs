@@ -4,6 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
 use konfidence_types::GoDuration;
 use konfidence_types::deployer::DeployerReason::{
@@ -185,11 +186,17 @@ fn note_pods(view: &View, record: &Record, release: &mut Release, verdict: &Row,
     check.failing_pods(&view.observed)
 }
 
+/// Returns whether no soak counts, whatever the next stage has. The ledger names the other components that lack pods.
 fn is_scaled_to_zero(view: &View, record: &Record, release: &Release, now: Timestamp) -> bool {
+    if !view.target.flow.as_ref().is_some_and(|flow| flow.require_running_pod) {
+        return false;
+    }
     let whole = with_all_components(view, release);
     let check = ReleaseCheck::new(&view.target, &whole, &record.charts, None, now);
-    view.target.flow.as_ref().is_some_and(|flow| flow.require_running_pod)
-        && check.is_scaled_to_zero(&(&release.changed | &release.without_pods), &view.observed)
+    // The vector of the set-up counts as a change of every component, also of those that never have pods.
+    let is_first = !release.without_pods.is_empty() && Ledger::of(&*view.stage).committed_at.is_none();
+    let new = if is_first { &(&release.changed - &release.without_pods) } else { &release.changed };
+    check.is_scaled_to_zero(new, &view.observed)
 }
 
 /// Takes out of the baseline what has been healthy since. Its next failure is a new one.

@@ -57,7 +57,14 @@ impl Caches {
             let fetched = if cluster.is_slow { &cluster.revision } else { head };
             let state = format!(
                 "{:?}",
-                (fetched, &cluster.revision, cluster.lost_since, run.crashes_since, cluster.is_scaled_to_zero)
+                (
+                    fetched,
+                    &cluster.revision,
+                    cluster.lost_since,
+                    run.crashes_since,
+                    cluster.is_scaled_to_zero,
+                    cluster.workers
+                )
             );
             let mut caches = self.0.lock().unwrap();
             let (cache, shown) = caches.entry(stage.clone()).or_default();
@@ -108,15 +115,27 @@ fn neighbour(version: &str, head: &str) -> Vec<(&'static str, Value)> {
     objects.into_iter().map(|(kind, object)| (kind, renamed(object))).collect()
 }
 
-/// Returns the Deployment and its pod, each with its kind.
+/// Returns the Deployments and their pods, each with its kind.
 fn workload(cluster: &Cluster, namespace: &str, is_ready: bool) -> Vec<(&'static str, Value)> {
     let version = &cluster.version;
     let replicas = i32::from(!cluster.is_scaled_to_zero);
-    let images = ["cart", "worker"].iter().zip(version.split('+'));
+    let images: Vec<_> = ["cart", "worker"].into_iter().zip(version.split('+')).collect();
+    match cluster.workers {
+        None => deployment(&images, replicas, namespace, is_ready),
+        Some(workers) => [(&images[..1], replicas), (&images[1..], workers)]
+            .into_iter()
+            .flat_map(|(images, replicas)| deployment(images, replicas, namespace, is_ready))
+            .collect(),
+    }
+}
+
+/// Returns a Deployment that is named after the first of these images, and its pod.
+fn deployment(images: &[(&str, &str)], replicas: i32, namespace: &str, is_ready: bool) -> Vec<(&'static str, Value)> {
+    let (name, version) = (images[0].0, images.iter().map(|(_, tag)| *tag).collect::<Vec<_>>().join("+"));
     let containers: Value =
-        images.map(|(name, tag)| json!({"image": format!("registry.example/{name}:{tag}")})).collect();
+        images.iter().map(|(name, tag)| json!({"image": format!("registry.example/{name}:{tag}")})).collect();
     let spec = json!({"containers": containers});
-    let mut metadata = json!({"namespace": namespace, "name": "cart", "generation": 1});
+    let mut metadata = json!({"namespace": namespace, "name": name, "generation": 1});
     let status = json!({
         "observedGeneration": 1, "replicas": replicas, "updatedReplicas": replicas,
         "availableReplicas": replicas * i32::from(is_ready),
@@ -128,7 +147,7 @@ fn workload(cluster: &Cluster, namespace: &str, is_ready: bool) -> Vec<(&'static
     }
     metadata["labels"] = json!({"pod-template-hash": version});
     metadata["ownerReferences"] =
-        json!([{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("cart-{version}"), "uid": ""}]);
+        json!([{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("{name}-{version}"), "uid": ""}]);
     let mut container = json!({"name": "main", "ready": is_ready, "state": {"running": {}}});
     if !is_ready {
         container["state"] = json!({"waiting": {"reason": "CrashLoopBackOff"}});
@@ -143,13 +162,17 @@ fn workload(cluster: &Cluster, namespace: &str, is_ready: bool) -> Vec<(&'static
 
 fn application(cluster: &Cluster, namespace: &str, fetched: &str, phase: &str, is_ready: bool) -> Value {
     let source = json!({"repoURL": URL, "targetRevision": "main"});
+    let names = ["cart"].into_iter().chain(cluster.workers.map(|_| "worker"));
+    let resources: Value = names
+        .map(|name| json!({"group": "apps", "kind": "Deployment", "namespace": namespace, "name": name}))
+        .collect();
     json!({
         "metadata": {"namespace": "argocd", "name": "cart"},
         "spec": {"source": source, "destination": {"name": "in-cluster"}, "syncPolicy": {"automated": {}}},
         "status": {
             "sync": {"status": "Synced", "revision": fetched, "comparedTo": {"source": source}},
             "health": {"status": if is_ready || cluster.is_scaled_to_zero { "Healthy" } else { "Progressing" }},
-            "resources": [{"group": "apps", "kind": "Deployment", "namespace": namespace, "name": "cart"}],
+            "resources": resources,
             "operationState": {"phase": phase, "startedAt": cluster.revision, "syncResult": {"revision": cluster.revision}},
         },
     })

@@ -148,6 +148,9 @@ pub(super) struct Cluster {
     /// Whether Argo CD has stopped fetching.
     pub(super) is_slow: bool,
     pub(super) is_scaled_to_zero: bool,
+    /// The replicas of the second image, if that has a Deployment of its own.
+    #[serde(default)]
+    pub(super) workers: Option<i32>,
     pub(super) runs: BTreeMap<String, Run>,
 }
 

@@ -21,6 +21,7 @@ mod events;
 mod explore;
 mod facts;
 mod host;
+mod idle_worker;
 mod judge;
 mod judge_way_back;
 mod long;

@@ -110,6 +110,9 @@ pub struct Entry {
     /// The components whose workloads have had no pod of this version, because they are scaled to zero.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub without_pods: BTreeSet<String>,
+    /// With `requireRunningPod`: when each component that was among those has got its first pod. `None`: it has had none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub first_pods: BTreeMap<String, Option<Timestamp>>,
     /// Why none of the observed objects can show whether it runs. Only an approval then lets it into the next stage (V79).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unconfirmable: Option<String>,

@@ -6,7 +6,7 @@ use super::{GateKind, GateState, Gates};
 use crate::clock::after;
 use crate::internal::marks::rollbacks::is_being_left;
 use crate::internal::marks::{Marked, has_gone_back, is_unproven, vector_history};
-use crate::internal::stages::Serving;
+use crate::internal::stages::{Serving, first_pod};
 use crate::policy::snapshot::SERVED;
 
 /// Number of vectors in a row that a Stage has to replace too early before the gate is starved.
@@ -42,14 +42,21 @@ impl Gates<'_> {
         }
         let (served, history) = (stage.value(&SERVED).unwrap_or_default(), vector_history(stage));
         let has_served = |vector: &str| served.iter().any(|(served, time)| served == vector && *time >= duration);
-        if has_served(vector) {
+        let soaking =
+            |end| GateState { until: Some(end), ..closed("Soaking", &format!("has to serve it until {end:.0}")) };
+        let earliest_end = match first_pod(stage, vector, Some(&self.view.stage), duration) {
+            Ok(first_pod) => after(first_pod, duration.as_signed_duration()),
+            Err(instead) => return closed("NotServed", &instead),
+        };
+        if has_served(vector) && self.now < earliest_end {
+            return soaking(earliest_end);
+        } else if has_served(vector) {
             return GateState::open(GateKind::ServedIn, format!("{name} has served it{time}"));
         }
         let is_starved = history.iter().skip(1).take(OUTPACED).filter(|it| !has_served(it)).count() == OUTPACED;
         let verdict = match Serving::for_soak(stage, duration) {
             Ok(serving) if serving.vector == vector => {
-                let end = after(serving.since, duration.as_signed_duration());
-                GateState { until: Some(end), ..closed("Soaking", &format!("has to serve it until {end:.0}")) }
+                soaking(after(serving.since, duration.as_signed_duration()).max(earliest_end))
             }
             Err(instead) if stage.spec.vector == vector => closed("NotServed", &instead),
             _ if history.iter().any(|it| it == vector) => {

@@ -12,6 +12,7 @@ use super::source::SourceKey;
 use crate::internal::marks::remote::is_taken_back;
 use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history};
 pub(crate) use crate::internal::stages::Serving;
+use crate::internal::stages::first_pod;
 use crate::kernel::Seen;
 use crate::kernel::gate::Verdict;
 use crate::promotion::objects::source_gate::soak;
@@ -65,7 +66,10 @@ impl Snapshot {
         };
         let serving = match self.source_stage(source) {
             Ok(Some(stage)) if is_unproven(stage, vector) => return not_active(UNPROVEN.into()),
-            Ok(Some(stage)) => Serving::for_soak(stage, soak),
+            Ok(Some(stage)) => Serving::for_soak(stage, soak).and_then(|serving| {
+                let target = self.target_stage(&promotion.spec.target).ok().map(|target| &**target);
+                Ok(Serving { since: serving.since.max(first_pod(stage, vector, target, soak)?), ..serving })
+            }),
             Ok(None) => Err("serves nothing".to_owned()),
             Err(missing) => return not_active(missing.to_string()),
         };
