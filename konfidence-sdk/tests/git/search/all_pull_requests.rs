@@ -207,7 +207,7 @@ fn v54_a_forced_merge_of_our_own_is_recorded_too() {
             (!restarts).then(|| running.settle().unwrap());
         });
         world.run(|running| running.settle()).unwrap();
-        let stage = json!(ready(world.policies().stage(&World::stage("prod"))).unwrap());
+        let stage = json!(*ready(world.policies().stage(&World::stage("prod"))).unwrap());
         let journal = stage["metadata"]["annotations"]["konfidence.cloud/journal"].as_str().unwrap_or("null");
         assert!(journal.contains(expected), "{journal}");
     }
