@@ -395,6 +395,10 @@ impl Running<'_> {
         }
         self.finish_way_back()?;
         self.apply(Open)?;
+        if world.facts().settings.has_components {
+            // The version that CI has named last may not be in git yet, and the next one must not get the same tag.
+            self.settle()?;
+        }
         let due = judge::due_version(&world.facts());
         let version = due.unwrap_or_else(|| world.release());
         for _ in 0..8 {

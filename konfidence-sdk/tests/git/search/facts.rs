@@ -104,6 +104,9 @@ pub(super) struct Rollback {
     pub(super) has_votes: bool,
     /// The number of ticks since it has arrived.
     pub(super) age: u32,
+    /// Whether no controller has had a turn since the request, so that no Stage can show it yet.
+    #[serde(default)]
+    pub(super) is_unseen: bool,
     /// The name that the person was given for it.
     pub(super) promotion: String,
 }

@@ -64,7 +64,8 @@ fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
     object(facts.has_gate(stage, Gate::Votes), "it lacks votes", Lift::Approval(0));
     object(facts.due_rollback(stage).is_some(), "a rollback of the stage waits", Lift::Nothing);
     object(facts.lacks_turn(stage), "a rollback of the stage has not had its turn", Lift::Nothing);
-    let is_being_left = earlier.iter().filter_map(|name| facts.due_rollback(name)).any(|it| it.from == version);
+    let mut rollbacks = earlier.iter().filter_map(|name| facts.due_rollback(name));
+    let is_being_left = rollbacks.any(|rollback| rollback.from == version && !rollback.is_unseen);
     object(is_being_left, "an earlier stage waits for its rollback from it", Lift::Nothing);
     object(stage == "prod" && facts.settings.prod.is_empty(), "the stage needs an approval", Lift::Approval(0));
     if let Some(since) = run.crashes_since {

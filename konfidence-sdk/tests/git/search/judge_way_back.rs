@@ -104,11 +104,11 @@ pub(super) fn is_revert_due(facts: &Facts, stage: &str) -> bool {
     let Some(before) = earlier(facts, stage).find(|change| change.version == facts.clusters[stage].last_running) else {
         return false;
     };
-    let undoes_commit = facts.changes(stage).iter().any(|later| later.at > before.at && later.writer == Writer::Person);
+    let is_persons = |change: &Change| change.writer == Writer::Person || change.at < facts.fields_changed_at;
+    let undoes_commit = facts.changes(stage).iter().any(|later| later.at > before.at && is_persons(later));
     run.crashes_since.is_some()
         && !run.has_run
         && !undoes_commit
-        && facts.fields_changed_at < present.at
         // A person may have closed the revert's pull request.
         && !facts.refused.contains(&before.version)
         && has_run_well(facts, stage, &before.version)

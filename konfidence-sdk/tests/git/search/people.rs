@@ -186,7 +186,8 @@ impl World {
         if is_repeat {
             facts.rollbacks.get_mut(stage).unwrap().has_votes |= has_votes;
         } else if to != from {
-            let rollback = Rollback { from, to, knows_until, outcome: Outcome::Waiting, has_votes, age: 0, promotion };
+            let outcome = Outcome::Waiting;
+            let rollback = Rollback { from, to, knows_until, outcome, has_votes, age: 0, is_unseen: true, promotion };
             facts.rollbacks.insert(stage.into(), rollback);
         }
         Ok(true)

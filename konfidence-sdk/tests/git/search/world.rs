@@ -186,6 +186,7 @@ impl Running<'_> {
             let before = world.progress();
             self.turn.borrow_mut()();
             world.judge_commits()?;
+            world.facts().rollbacks.values_mut().for_each(|rollback| rollback.is_unseen = false);
             if world.progress() == before {
                 let mut facts = world.facts();
                 facts.observed = facts.now;
