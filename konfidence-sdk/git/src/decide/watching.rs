@@ -124,10 +124,14 @@ pub(super) fn watch(
     } else {
         verdict
     };
-    let progress = loss.map_or_else(
+    let mut progress = loss.map_or_else(
         || progress(view, &release, &verdict, failure.as_ref(), now),
         |loss| (ClusterUnreachable, loss.clone()),
     );
+    let unhealthy = rows.iter().find(|row| row.state == State::Unhealthy && row.source == Source::Workload);
+    if let Some(row) = unhealthy.filter(|_| !has_run && verdict.state == State::Old) {
+        progress.1 = format!("{}; meanwhile, {}", progress.1, row.text);
+    }
     let failing_pods = note_pods(view, &record, &mut release, &verdict, now);
     // The cluster may run a newer commit than we have read, whose failure is not this release's.
     let is_what_runs = is_explained && drift.is_none();

@@ -286,7 +286,10 @@ fn is_normal(row: &Row) -> bool {
 pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
     let has_run = release.phase == Phase::Running;
     let has_other_cause = rows.iter().any(|row| row.state == State::Unhealthy && row.source == Source::Workload);
+    let is_on_its_way = !has_run && rows.iter().any(|row| row.state == State::Old);
     let counts = |row: &&Row| match (row.source, row.state) {
+        // The pods of the previous version say nothing about a release that has yet to replace them.
+        (Source::Workload, State::Unhealthy) if is_on_its_way => false,
         // An applier reports on all its workloads, so it also waits for one that was broken before.
         (Source::Applier, State::Applied | State::Failing(_)) if has_other_cause => false,
         (Source::Applier, State::Old) | (_, State::Waiting | State::Unknown) => !has_run,

@@ -25,7 +25,7 @@ fn verdict_of(phase: Phase, rows: &[(Source, State)]) -> State {
 
 #[test]
 fn v15_v20_the_verdict_before_and_after_a_release_has_run() {
-    let table: [(Rows, State, State); 14] = [
+    let table: [(Rows, State, State); 16] = [
         (&[], Unknown, Unknown),
         (&[(Applier, Running)], Unknown, Running),
         (&[(Workload, Running), (Applier, Running)], Running, Running),
@@ -40,6 +40,8 @@ fn v15_v20_the_verdict_before_and_after_a_release_has_run() {
         (&[(Workload, Running), (Applier, Failed), (Workload, Unhealthy)], Failed, Failed),
         (&[(Workload, Running), (Workload, FAILING), (Workload, Unhealthy)], FAILING, FAILING),
         (&[(Workload, Old), (Applier, Unhealthy)], Unhealthy, Old),
+        (&[(Workload, Running), (Applier, Old), (Workload, Unhealthy)], Old, Unhealthy),
+        (&[(Workload, Old), (Applier, Applied), (Workload, Unhealthy)], Old, Unhealthy),
     ];
     for (rows, before, after) in table {
         assert_eq!([verdict_of(Phase::Syncing, rows), verdict_of(Phase::Running, rows)], [before, after], "{rows:?}");

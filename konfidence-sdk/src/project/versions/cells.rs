@@ -155,7 +155,9 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
             Versions::in_name(&stage.spec.vector).unwrap_or_else(|| Versions::from_iter([(stage.name_any(), UNREAD)]));
         return asked.iter().map(|(name, version)| (name.into(), cell(version, State::Unknown))).collect();
     };
-    let active = stage.status.as_ref().and_then(|status| ledger.versions(&status.active.as_ref()?.vector));
+    let active = stage.status.as_ref().and_then(|status| Some(&status.active.as_ref()?.vector));
+    let failing_before = active.and_then(|active| ledger.entry(active)?.failing.as_ref());
+    let active = active.and_then(|active| ledger.versions(active));
     let state = state_in_git(landscape_stage, &entry.vector, entry.failing.is_some());
     let arriving = active.map(|active| committed_changes(&active, &present)).unwrap_or_default();
     let wanted = ledger.versions(&stage.spec.vector).filter(|_| !is_active(stage) && stage.spec.vector != entry.vector);
@@ -171,7 +173,8 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
         let arrival = arriving.iter().find(|change| change.component == name).filter(|_| edit(stage).is_none());
         if let Some(change) = arrival.filter(|_| cell.state <= State::Deploying) {
             cell.version = change.from.clone().unwrap_or_default();
-            cell.state = State::Running;
+            let was_failing = failing_before.is_some_and(|failing| failing.is_empty() || failing.contains(name));
+            cell.state = if was_failing { State::NotReady } else { State::Running };
             cell.next.extend(change.to.clone().map(|version| Next {
                 version,
                 state: State::Deploying,

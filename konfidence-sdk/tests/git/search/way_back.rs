@@ -173,6 +173,28 @@ fn v76_a_rollback_that_never_runs_holds_no_fix_for_long() {
 }
 
 #[test]
+fn v76_a_rollback_keeps_its_turn_while_the_bad_pods_crash() {
+    let waiting = "1.2.0 not ready → 1.1.0 deploying → 1.3.0 held";
+    story("prod has two releases", &[CrashProd, SlowProd, RollBack, Release], "1.1.0", waiting)
+        .tells(&["has not fetched the commit yet", "CrashLoopBackOff"]);
+}
+
+#[test]
+fn v76_a_rollback_keeps_its_turn_when_the_app_gains_an_image() {
+    let world = story("the app gains an image", &[SlowProd, RollBack, Release, AddImage], "1.1.0+1.0.0", "");
+    world.play(&[Recover]);
+    assert_eq!(world.row(), "1.3.0 | 1.3.0");
+}
+
+#[test]
+fn v14_a_fix_has_not_failed_before_the_cluster_has_it() {
+    let waiting = "1.2.0 not ready → 1.3.0 deploying";
+    let world = story("prod has two releases", &[CrashProd, SlowProd, Release], "1.3.0", waiting);
+    world.run(|running| (0..12).try_for_each(|_| running.tick())).unwrap();
+    world.tells(&[waiting]);
+}
+
+#[test]
 fn v35_a_release_does_not_replace_the_revert_of_components() {
     story("the project has components", &[ReleaseCrashingInProd, Merge, Release, Merge], "1.2.0", "");
 }

@@ -152,7 +152,10 @@ pub fn end_of_turn(stage: &Stage) -> Option<Timestamp> {
     let started =
         stage.value(&ROLLBACK_STARTED).filter(|it| !is_active(stage) && Abort::of(stage, &it.to).is_none())?;
     let ledger = Ledger::of(stage);
-    ledger.entries.first().filter(|entry| entry.vector == started.to && entry.failing.is_none())?;
+    ledger
+        .entries
+        .first()
+        .filter(|entry| entry.vector == fitted(&started.to, &entry.vector) && entry.failing.is_none())?;
     let (_, replaced_at) = ledger.entry(&started.from)?.active?;
     Some(after(replaced_at, TURN))
 }

@@ -4,12 +4,13 @@ use konfidence_types::{Stage, VectorPromotion};
 
 use super::Deciding;
 use super::member::Member;
-use crate::internal::marks::apps::InGit;
+use crate::internal::marks::apps::{ADOPTED, InGit};
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::rollbacks::{
     ROLLBACK_FROM, ROLLBACK_REQUESTED, ROLLBACK_STARTED, Rollback, end_of_turn, in_git, yields_to_rollback,
 };
 use crate::internal::marks::{ABORTED, Marked, vector_history};
+use crate::internal::way_back::fitted;
 use crate::promotion::steps::{Action, Write, step};
 use crate::store::ObjectRef;
 
@@ -32,7 +33,12 @@ pub(super) fn why_overtaken(promotion: &VectorPromotion, stage: &Stage) -> Optio
 /// Returns the annotations of `stage` that change when it gets the vector of `promotion`. `None` removes one.
 pub(super) fn changed_marks(promotion: &VectorPromotion, stage: &Stage) -> Vec<(&'static str, Option<String>)> {
     let Some(rollback) = Rollback::of(promotion, stage, &vector_history(stage)) else {
-        return Vec::from_iter(stage.has(&ROLLBACK_STARTED).then_some((ROLLBACK_STARTED.name(), None)));
+        // An app that gains an image adopts the same versions under another name, and their rollback keeps its turn.
+        let to = &promotion.spec.vector;
+        let is_renamed = |started: &Rollback| started.to != *to && fitted(&started.to, to) == *to;
+        let kept = stage.value(&ROLLBACK_STARTED).filter(|started| promotion.has(&ADOPTED) && is_renamed(started));
+        let kept = kept.and_then(|started| serde_json::to_string(&Rollback { to: to.clone(), ..started }).ok());
+        return Vec::from_iter(stage.has(&ROLLBACK_STARTED).then_some((ROLLBACK_STARTED.name(), kept)));
     };
     // An earlier rollback to the same vector may have been aborted, for example because its pull request was closed.
     vec![
