@@ -181,7 +181,7 @@ fn v76_a_rollback_keeps_its_turn_while_the_bad_pods_crash() {
 
 #[test]
 fn v76_a_rollback_keeps_its_turn_when_the_app_gains_an_image() {
-    let world = story("the app gains an image", &[SlowProd, RollBack, Release, AddImage], "1.1.0+1.0.0", "");
+    let world = story("the app gains an image", &[SlowProd, RollBack, Release, AddImage, RollBack], "1.1.0+1.0.0", "");
     world.play(&[Recover]);
     assert_eq!(world.row(), "1.3.0 | 1.3.0");
 }

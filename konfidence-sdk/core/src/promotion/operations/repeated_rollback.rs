@@ -6,10 +6,12 @@ use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
 use super::rollback_target::Past;
+use crate::internal::marks::apps::ADOPTED;
 use crate::internal::marks::holds::promoted_by;
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git, is_rollback};
 use crate::internal::marks::{Abort, Marked, is_active};
+use crate::internal::way_back::fitted;
 use crate::promotion::Phase;
 use crate::store::Key;
 
@@ -29,7 +31,9 @@ impl<'a> Past<'a> {
             |it: &VectorPromotion| Phase::of_promotion(it).may_yet_run() && it.metadata.deletion_timestamp.is_none();
         let mut counting = self.promotions.iter().filter(|it| may_run(it) || has_succeeded(it));
         let promotion = counting.find(|promotion| is_rollback(promotion, stage, self.activated))?;
-        let to = &promotion.spec.vector;
+        // If the app has gained an image since the rollback's commit, git has its target under another name.
+        let asked = &promotion.spec.vector;
+        let to = if fitted(asked, &present) == present { &present } else { asked };
         let is_for_present = promotion.value(&ROLLBACK_FROM).is_none_or(|from| from == present);
         if may_run(promotion) {
             return is_for_present.then_some(Unfinished { promotion, is_cancelled: false });
@@ -39,8 +43,10 @@ impl<'a> Past<'a> {
         let is_wanted = promoted_by(stage) == Key::of(&**promotion).to_string() && stage.spec.vector == *to;
         let is_aborted = Abort::of(stage, to).is_some();
         let lacks_turn = if present == *to {
-            let last_release = self.promotions.iter().find(|it| has_succeeded(it) && it.spec.vector == *to);
-            let has_run = self.is_active(to) && (!is_wanted || is_active(stage));
+            let releases_it =
+                |it: &VectorPromotion| it.spec.vector == *asked || (it.spec.vector == *to && !it.has(&ADOPTED));
+            let last_release = self.promotions.iter().find(|it| has_succeeded(it) && releases_it(it));
+            let has_run = (self.is_active(to) || self.is_active(asked)) && (!is_wanted || is_active(stage));
             last_release.is_some_and(|last| Arc::ptr_eq(last, promotion)) && !has_run && !is_aborted
         } else {
             is_for_present && (is_wanted || Rollback::waiting(stage).is_some_and(|waiting| waiting.to == *to))
