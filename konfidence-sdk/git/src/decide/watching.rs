@@ -129,8 +129,9 @@ pub(super) fn watch(
         |loss| (ClusterUnreachable, loss.clone()),
     );
     let unhealthy = rows.iter().find(|row| row.state == State::Unhealthy && row.source == Source::Workload);
-    if let Some(row) = unhealthy.filter(|_| !has_run && verdict.state == State::Old) {
-        progress.1 = format!("{}; meanwhile, {}", progress.1, row.text);
+    let unhealthy_meanwhile = unhealthy.filter(|_| !has_run && verdict.state == State::Old);
+    if let Some(row) = unhealthy_meanwhile {
+        progress.1 = format!("{}; meanwhile, {}{}", progress.1, row.text, suspects(view, answer));
     }
     let failing_pods = note_pods(view, &record, &mut release, &verdict, now);
     // The cluster may run a newer commit than we have read, whose failure is not this release's.
@@ -144,7 +145,7 @@ pub(super) fn watch(
     let mut watch = Watch {
         progress,
         has_failed: failure.is_some(),
-        is_troubled: is_troubled || drift.is_some(),
+        is_troubled: is_troubled || drift.is_some() || unhealthy_meanwhile.is_some(),
         is_failing: (loss.is_none() && (is_failing || is_seen)).then_some(is_failing),
         own_failure: failing_pods.or(is_own_fault.then(|| verdict.text.clone())).map(|cause| foreign(&cause)),
         unconfirmable: rows.iter().find(|row| row.is_unconfirmable).map(|row| foreign(&row.text)),

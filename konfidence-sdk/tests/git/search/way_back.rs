@@ -195,6 +195,11 @@ fn v14_a_fix_has_not_failed_before_the_cluster_has_it() {
 }
 
 #[test]
+fn v23_a_crash_names_its_suspects_while_a_release_is_on_its_way() {
+    story("prod has two releases", &[MergeOldClone, SlowProd, Release, CrashProd], "1.3.0", "someone else's commit");
+}
+
+#[test]
 fn v35_a_release_does_not_replace_the_revert_of_components() {
     story("the project has components", &[ReleaseCrashingInProd, Merge, Release, Merge], "1.2.0", "");
 }
