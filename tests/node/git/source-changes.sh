@@ -72,8 +72,10 @@ kubectl -n "$project-staging" delete pods --all
 await '^pending: the version is failing in staging' gates
 await 'the version is failing in staging' status
 # The command that the status names prints the review, with the exact version.
-reviewed() { { konfidence approve web --to prod 2>&1 || true; } | grep -oP -- '--version \K\S+'; }
-await . reviewed
+review() { konfidence approve web --to prod 2>&1 || true; }
+reviewed() { review | grep -oP -- '--version \K\S+'; }
+# The Stage of prod may see the pod before that of staging has recorded its failure, and only that record changes the approval code.
+await '^warning: in staging, this version has failed' review
 refuses 'web=v3' konfidence approve web --to prod --version "$(reviewed)"
 prod_has v2
 konfidence approve web --to prod --version "$(reviewed)" -m 'web=v3 only lacks a setting of staging'
