@@ -41,7 +41,7 @@
   forms: [chart]
   prepare: volumes 3
   script: value claim other
-  stops: "endangers data.*PVC"
+  stops: "endangers data.*StatefulSet db starts without its data"
 
 - name: successor
   edit: A Deployment is renamed
@@ -256,7 +256,7 @@
       ours status_says 'check healthy has passed'
       ours suspend
       ours kf abort stage/dev --reason wrong
-      ours status_says 'return.*failed.*suspended'
+      ours status_says 'automatic rollback.*failed.*suspended'
     answers: 2
   - name: resume
     run: theirs rollback; ours resume
