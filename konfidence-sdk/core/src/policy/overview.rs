@@ -86,6 +86,7 @@ pub struct RolloutState {
     /// The current step, from 1. It is 0 during the deployment, and beyond `steps` during the final switch.
     pub step: i32,
     /// The percentage that the Gateway has last programmed for the new vector, or 0 while an obstacle has taken its share.
+    /// A vector that is updated in place has 100 as soon as it is deployed.
     pub traffic: i32,
     /// When the Gateway had programmed the step.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -204,6 +205,9 @@ fn rollout(view: &StageView, now: Timestamp) -> Option<RolloutState> {
         || !is_in_place(&view.stage) && wait.as_ref().is_some_and(|it| !it.clone().is_ok_and(keeps_share));
     let traffic =
         view.routed().filter(|_| !is_withdrawn).map_or(if is_watched { 100 } else { 0 }, |routed| routed.traffic);
+    let has_all_users = (active.is_none() && traffic > 0)
+        || wait == Some(Ok(Settling))
+        || (is_in_place(&view.stage) && view.has_users());
     let checks = if view.is_remote() {
         let readings = (&*progress.readings, view.readings.as_deref());
         // The readings with which a rollout has ended do not age.
@@ -220,7 +224,7 @@ fn rollout(view: &StageView, now: Timestamp) -> Option<RolloutState> {
         attempt: pause.as_ref().map_or_else(|| progress.attempt(), |pause| pause.name_any()),
         active: active.map(|active| active.vector.clone()),
         step: progress.step,
-        traffic: if (active.is_none() && traffic > 0) || wait == Some(Ok(Settling)) { 100 } else { traffic },
+        traffic: if has_all_users { 100 } else { traffic },
         deadline: progress.deadline().filter(|_| failure.is_none() && view.observed_since().is_some()),
         awaits_approval: pause.is_some() || (run.is_some() && view.awaits_continue(&progress)),
         waits_for: (run.is_none() && failure.is_none() && !is_watched && view.observed_since().is_some())

@@ -103,8 +103,9 @@ impl<'a> Rules<'a> {
         let split = self.split(activation, plan, traffic);
         let verifying = |rules: &Self, generation| {
             let cause = if is_attended { "" } else { UNATTENDED };
-            let wait =
-                Wait::new(Verifying, format!("step {step} of the rollout, with {traffic}% of the traffic{cause}"));
+            // In place, the old pods are gone before the warm-up begins.
+            let share = if rules.is_in_place() { 100 } else { traffic };
+            let wait = Wait::new(Verifying, format!("step {step} of the rollout, with {share}% of the traffic{cause}"));
             if stored.is_some_and(|it| (it.step, it.traffic, it.generation) == (step, traffic, generation)) {
                 return Progress::Waits(wait);
             }

@@ -172,3 +172,19 @@ fn g67_a_fix_is_not_judged_by_the_errors_that_it_ends() {
     story(|team| assert_eq!(checked(team, 60..900), "- - - failed failed failed failed"));
     story(|team| assert_eq!(checked(team, -900..-800), "- - - - active active active"));
 }
+
+#[test]
+fn a_version_has_all_users_while_its_step_warms_up() {
+    story(|team| {
+        let check = "{name: errors, for: 1m, prometheus: {server: main, query: 'rate(errors[1m])', max: 0.1}}";
+        team.set_up(&format!("approval: false, checks: [{check}]"), |_| ());
+        team.wait();
+        team.commit("cart/dev", "tag: v2");
+        let mut statuses = (0..7).map(|_| {
+            ready(team.pause(std::time::Duration::ZERO));
+            team.status()
+        });
+        let first = statuses.find(|status| status.contains("is at step 1")).unwrap();
+        assert!(first.contains("it has 100% of the traffic") && !first.contains(" 0% of the traffic"), "{first}");
+    });
+}
