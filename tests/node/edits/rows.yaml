@@ -108,6 +108,8 @@
 - name: recreate
   edit: The strategy becomes `Recreate`
   forms: [chart, manifests]
+  # If a new pod is ready within a second, it is chance whether a request fails. With this delay, both sides have an outage to compare.
+  base: "change web 's/^        readinessProbe:/&\\n          initialDelaySeconds: 3/'"
   script: "change web 's/^  replicas:.*/&\\n  strategy: {type: Recreate}/'"
   says: stops all its pods before it starts new ones
 
