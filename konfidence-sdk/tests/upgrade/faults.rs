@@ -59,6 +59,25 @@ fn u100_a_delayed_start_conflicts_with_the_fence() {
 }
 
 #[test]
+fn u100_a_slower_clock_fences_a_retry_too() {
+    // The retry is due at 12:09: ten minutes after another run's start (E6a), or after its retry (E8).
+    let marks = [("started-by", "other".to_owned()), ("retried-by", format!("other/{}", stamp("11:00")))];
+    for (mark, value) in marks {
+        let (shop, run) = previewed(json!([{}]), "a1");
+        let oven = shop.oven("a1");
+        oven.versions("v1", "v2").fails().since("11:00");
+        oven.annotate(mark, &value).annotate("acted", &format!("{}/v2", stamp("11:59")));
+        shop.before("patch binding", |it| {
+            it.run("r").suspend(true);
+            it.new_controller().pass_at("12:08:59");
+        });
+        shop.pass_at("12:09");
+        assert_eq!(oven.at("/metadata/labels")["kratix.io/manual-reconciliation"], Value::Null, "{mark}");
+        assert!(text(&oven.annotation("fenced")).starts_with(&run.uid()), "{mark}");
+    }
+}
+
+#[test]
 fn u100_a_start_that_beats_the_fence_is_in_flight() {
     let (shop, run) = listed(json!([{"onFailure": "Stop"}]), "a1 a2");
     shop.oven("a1").versions("v1", "v2").fails();
@@ -276,6 +295,23 @@ fn u31_absence_from_a_cache_makes_nothing_final() {
         }
         shop.pass_at("12:01");
         assert_eq!([run.state(), run.counts(0)], ["InProgress/InFlight", ""], "{kind}");
+    }
+}
+
+#[test]
+fn u31_e8a_a_stalled_cache_gives_up_no_retry() {
+    // The failure would end the run, or give the slot to the next resource.
+    for ovens in ["a1", "a1 a2"] {
+        let (shop, run) = previewed(json!([{"maxConcurrent": 1}]), ovens);
+        let oven = shop.oven("a1");
+        oven.versions("v1", "v2").fails().since("11:00");
+        shop.pass();
+        oven.retry_label(None);
+        shop.freeze("binding");
+        oven.set("/status/conditions/0/status", "Unknown");
+        shop.pass_at("12:10");
+        assert_eq!([run.state(), run.counts(0)], ["InProgress/InFlight", ""], "{ovens}");
+        assert_eq!(shop.requests(&["patch"]), NOTHING, "{ovens}");
     }
 }
 

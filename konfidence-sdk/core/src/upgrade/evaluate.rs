@@ -34,6 +34,8 @@ pub(super) struct Failed<'a> {
     pub(super) reason: RunReason,
     pub(super) message: &'a str,
     pub(super) at: Timestamp,
+    /// Whether it is a retry that Kratix has not taken up in time (E8a).
+    pub(super) is_overdue: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -98,7 +100,9 @@ impl Evaluation<'_> {
         let Some(failure) = failure else { return in_flight(None) };
 
         let at = transition_time(failure);
-        let failed = |message| Outcome::Failed(Failed { reason: RunReason::ResourceUpgradeFailed, message, at });
+        let failed = |message, is_overdue| {
+            Outcome::Failed(Failed { reason: RunReason::ResourceUpgradeFailed, message, at, is_overdue })
+        };
         let retry = Outcome::Waiting(Start { binding, retry: Some(at) });
         let (by_this_run, of_this_failure) =
             retried(binding).map_or((false, false), |(uid, failed_at)| (uid == self.run.id(), failed_at == at));
@@ -115,14 +119,14 @@ impl Evaluation<'_> {
             }
         }
         if !of_this_failure {
-            return if by_this_run || at >= self.run.created() { failed(&failure.message) } else { retry };
+            return if by_this_run || at >= self.run.created() { failed(&failure.message, false) } else { retry };
         }
         // Kratix removes the label before it resets the condition, so the old failure is visible for a while.
         if self.now < after(asked, RETRY_TIMEOUT) {
             in_flight(Some(after(asked, RETRY_TIMEOUT)))
         } else if by_this_run || since >= Some(self.run.created()) {
             // Another run may have overwritten this run's mark, and a second retry would break I9.
-            failed("retry was not taken up")
+            failed("retry was not taken up", true)
         } else {
             retry
         }
@@ -135,7 +139,12 @@ impl Evaluation<'_> {
             Some(health) if health.status == "True" => return Outcome::Succeeded,
             Some(health) if health.status == "False" && health.reason == "Unhealthy" => {
                 let (message, at) = (&*health.message, transition_time(health));
-                return Outcome::Failed(Failed { reason: RunReason::HealthCheckFailed, message, at });
+                return Outcome::Failed(Failed {
+                    reason: RunReason::HealthCheckFailed,
+                    message,
+                    at,
+                    is_overdue: false,
+                });
             }
             _ => {}
         }
@@ -143,7 +152,12 @@ impl Evaluation<'_> {
         let latest = health.map_or(applied, |health| transition_time(health).max(applied));
         let at = self.trusted(latest, self.last_progress(entry)).max(self.started());
         if self.now >= after(at, timeout) {
-            return Outcome::Failed(Failed { reason: RunReason::HealthTimeoutExceeded, message: "", at });
+            return Outcome::Failed(Failed {
+                reason: RunReason::HealthTimeoutExceeded,
+                message: "",
+                at,
+                is_overdue: false,
+            });
         }
         let (since, deadline) = (acted(binding, self.to), Some(after(at, timeout)));
         Outcome::InFlight(InFlight { since, awaits_health: true, deadline })

@@ -14,7 +14,7 @@ use super::starts::MAX_LISTED;
 use crate::condition::to_the_second;
 use crate::kernel::{Failure, Notes};
 use crate::upgrade::decide::Checked;
-use crate::upgrade::evaluate::{Outcome, failure, was_started_by};
+use crate::upgrade::evaluate::{Evaluation, Outcome, failure, was_started_by};
 use crate::upgrade::fleet::Binding;
 use crate::upgrade::memory::{FailedFence, MAX_CONFLICTS};
 use crate::upgrade::run::RunExt;
@@ -62,7 +62,9 @@ impl<'a> RunDraft<'a, '_> {
         if let Some(snapshot) = self.view.snapshot(self.run) {
             let outcome = snapshot.groups.get(index).and_then(|group| {
                 let binding = fleet.get(&snapshot.plan.promise, resource);
-                Some(self.evaluation(snapshot, group, status).outcome(group.entry(resource)?, binding))
+                // A retry can become due by time alone, and the controller that listed it may have a faster clock.
+                let evaluation = Evaluation { now: Timestamp::MAX, ..self.evaluation(snapshot, group, status) };
+                Some(evaluation.outcome(group.entry(resource)?, binding))
             });
             return Ok(if let Some(Outcome::Waiting(start)) = outcome { Some(start.binding) } else { None });
         }

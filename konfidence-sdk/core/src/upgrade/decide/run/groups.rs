@@ -97,7 +97,9 @@ impl<'a> RunDraft<'a, '_> {
         let excess = excess_failures(group, &tally.failed);
         // A timeout is the absence of a result, which a cache that has stalled shows too (U31).
         let timed_out = tally.failed.iter().any(|(_, failed)| failed.reason == RunReason::HealthTimeoutExceeded);
-        if timed_out && (excess.is_some() || is_settled && before.accounted() < before.total) {
+        let is_final = excess.is_some() || is_settled && before.accounted() < before.total;
+        let gave_up = tally.failed.iter().any(|(_, failed)| failed.is_overdue);
+        if timed_out && is_final || gave_up && count(tally.failed.len()) > before.failed {
             self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(snapshot.plan.promise.clone())))?;
         }
         let stops = excess.is_some() && group.rules.stops_on_failure;
@@ -221,7 +223,7 @@ impl<'a> RunDraft<'a, '_> {
         let items = &mut self.status.failures;
         items.truncate(MAX_FAILURES);
         items.retain(|item| item.group != group.name() || failed.iter().any(|(resource, _)| is_about(item, resource)));
-        for &(resource, Failed { reason, message, at }) in failed {
+        for &(resource, Failed { reason, message, at, .. }) in failed {
             let place = items.iter().position(|item| is_about(item, resource)).unwrap_or(items.len());
             let is_same =
                 |item: &ResourceFailure| item.reason == reason.as_str() && item.last_transition_time == Some(Time(at));
