@@ -8,10 +8,12 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::delivery::{self, Delivery};
+use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::{GitReleases, Settings};
-use konfidence_sdk::kernel::Runner;
+use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::landscape::{self, Landscapes};
-use konfidence_sdk::policy::Policies;
+use konfidence_sdk::outgoing::{Request, Response};
+use konfidence_sdk::policy::{Checks, Policies};
 use konfidence_sdk::project::Project;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::engine::{self, Collection, Engine, Options};
@@ -21,7 +23,7 @@ use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use konfidence_sdk_core::internal::annotations::unknown_annotations;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::clusters::{self, Caches};
 use super::facts::{Facts, Writer};
@@ -72,6 +74,17 @@ pub(crate) fn collections(store: &MemoryStore) -> Vec<Collection> {
     }
     of_kinds!(Namespace Secret Landscape VectorTemplate VectorPromotionConfig VectorPromotion Stage StageVersion
         VectorDeployment VectorActivation DeploymentTarget StagePolicy GateRecord)
+}
+
+/// Answers the range query `zero` as Prometheus does, and no other.
+fn prometheus(request: &Request) -> Result<Response, String> {
+    if request.query[0].1 != "zero" {
+        return Err("Prometheus does not answer".into());
+    }
+    let [start, end, step] = [1, 2, 3].map(|at| request.query[at].1.parse::<i64>().unwrap());
+    let values: Value = (start..=end).step_by(step.try_into().unwrap()).map(|time| json!([time, "0"])).collect();
+    let data = json!({"resultType": "matrix", "result": [{"values": values}]});
+    Ok(Response::new(200, json!({"status": "success", "data": data}).to_string()))
 }
 
 impl World {
@@ -129,7 +142,8 @@ impl World {
         let git = GitReleases::new(self.host.clone(), Settings::default());
         let git = git.with_cluster(store()).with_clusters(self.caches.clone()).over(store()).with_clock(clock());
         let promotions = Promotions::over(store()).with_clock(clock());
-        let policies = Policies::over(store()).with_clock(clock());
+        let checks = Checks::new(Arc::new(prometheus), "konfidence-system");
+        let policies = Reconciler::new(Policies::new(checks), Arc::new(store()), clock(), Arc::new(NoEvents));
         let delivery = Delivery::over(store(), delivery::Settings::default()).with_clock(clock());
         let landscapes = Landscapes::over(store(), landscape::Settings::default()).with_clock(clock());
         let mut git = Runner::new(&git, store());
