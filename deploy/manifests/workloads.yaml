@@ -77,7 +77,7 @@ spec:
             app.kubernetes.io/component: controllers
       containers:
       - name: controllers
-        image: "registry.example/konfidence:0.1.9"
+        image: "registry.example/konfidence:0.1.10"
         imagePullPolicy: IfNotPresent
         args:
         - --leader-elect=true
