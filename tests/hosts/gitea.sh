@@ -31,7 +31,16 @@ repository() {
     cd ~/"$name"
     git remote add origin "$url"
 }
-publish() { git add --all; git commit -qm "${1:-change}"; git push -qu origin main 2>&1 | sed /^remote:/d; }
+# Commits and pushes. It tries again only if the branch has moved, because Konfidence may write to it at any moment.
+publish() {
+    git add --all
+    git commit -qm "${1:-change}"
+    until git push -qu origin main 2>&1 | sed /^remote:/d; do
+        git fetch -q
+        if git merge-base --is-ancestor origin/main HEAD; then return 1; fi
+        git rebase -q origin/main
+    done
+}
 # Protects a branch with required checks and a number of reviews. The fourth argument has the users who may still push.
 protect() {
     local pushers="\"enable_push\": true, \"enable_push_whitelist\": true, \"push_whitelist_usernames\": [${4:-}]"
