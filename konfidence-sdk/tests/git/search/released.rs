@@ -1,4 +1,5 @@
-//! A project with `apps` as an earlier release has left it: with an open pull request, a hotfix and a failed version.
+//! Projects with `apps` as an earlier release has left them. One has an open pull request, a hotfix and a failed version.
+//! The other has checks, and a rollback that waits for its merge with an override of a freeze.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -12,10 +13,26 @@ use super::events::Event::*;
 use super::starts::Start;
 use super::world::{Saved, World};
 
-const FILE: &str = "apps.json.gz";
+const APPS: &str = "apps.json.gz";
+const ROLLBACK: &str = "rollback.json.gz";
 
 fn releases() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/data")
+}
+
+fn record(world: &World, name: &str) {
+    let file = File::create(releases().join(std::env::var("KONFIDENCE_RELEASE").unwrap()).join(name)).unwrap();
+    serde_json::to_writer(GzEncoder::new(file, Compression::best()), &world.save()).unwrap();
+}
+
+/// Returns the project of each release that has recorded the file `name`.
+fn recorded(name: &str) -> Vec<World> {
+    let files =
+        fs::read_dir(releases()).unwrap().filter_map(|release| File::open(release.unwrap().path().join(name)).ok());
+    let worlds: Vec<World> =
+        files.map(|file| World::restore(serde_json::from_reader(GzDecoder::new(file)).unwrap())).collect();
+    assert!(!worlds.is_empty(), "no release has recorded {name}");
+    worlds
 }
 
 const RECORDED: &str = "1.3.0 failed | 1.2.0 | 1.1.1 hotfix → 1.2.0 waits for merge";
@@ -31,18 +48,12 @@ fn record_a_project_with_apps() {
         }
     });
     assert_eq!(world.row(), RECORDED);
-    let file = File::create(releases().join(std::env::var("KONFIDENCE_RELEASE").unwrap()).join(FILE)).unwrap();
-    serde_json::to_writer(GzEncoder::new(file, Compression::best()), &world.save()).unwrap();
+    record(&world, APPS);
 }
 
 #[test]
 fn a_project_of_a_release_goes_on() {
-    let files =
-        fs::read_dir(releases()).unwrap().filter_map(|release| File::open(release.unwrap().path().join(FILE)).ok());
-    let recorded: Vec<Saved> = files.map(|file| serde_json::from_reader(GzDecoder::new(file)).unwrap()).collect();
-    assert!(!recorded.is_empty(), "the recorded project is missing");
-    for saved in recorded {
-        let world = World::restore(saved);
+    for world in recorded(APPS) {
         let (head, pull_requests) = (world.host.main(), world.host.green_pull_requests());
         world.run(|running| {
             running.settle().unwrap();
@@ -53,6 +64,61 @@ fn a_project_of_a_release_goes_on() {
             assert_eq!(world.row(), "1.3.0 failed | 1.2.0 | 1.2.0");
             running.finish().unwrap();
         });
+    }
+}
+
+const ROLLING_BACK: &str = "1.2.0 | 1.2.0 | 1.2.0 → 1.1.0 waits for merge (rollback)";
+
+#[test]
+#[ignore = "tests/released/README.md has the command, which records a release"]
+fn record_a_project_with_a_rollback() {
+    let world = World::restore(Start::named("prod waits for a merge").world());
+    let check = json!({"name": "errors", "prometheus": {"server": "main", "query": "zero", "max": 0.1}});
+    let step = json!({"traffic": 100, "duration": "30s", "checks": ["errors"]});
+    world.apply(&json!({
+        "apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy",
+        "metadata": {"namespace": "shop", "name": "checks"},
+        "spec": {"target": {"landscape": "prod"}, "rollout": {"checks": [check], "steps": [step]}},
+    }));
+    world.set_freeze("prod", false);
+    world.run(|running| {
+        for event in [Merge, Release, Merge, RollBackAsApprover, Freeze, Override] {
+            assert!(running.apply(event).unwrap(), "{event:?}");
+            running.settle().unwrap();
+        }
+    });
+    assert_eq!(world.row(), ROLLING_BACK);
+    record(&world, ROLLBACK);
+}
+
+#[test]
+fn a_rollback_of_a_release_goes_on() {
+    for world in recorded(ROLLBACK) {
+        let (head, pull_requests) = (world.host.main(), world.host.green_pull_requests());
+        world.run(|running| running.settle().unwrap());
+        assert_eq!(world.row(), ROLLING_BACK);
+        assert_eq!((world.host.main(), world.host.green_pull_requests()), (head, pull_requests));
+        world.play(&[Merge]);
+        assert_eq!(world.row(), "1.2.0 | 1.2.0 | 1.1.0");
+
+        // The next release has to pass the recorded checks.
+        world.play(&[Open, Release]);
+        world.run(|running| {
+            assert!(running.apply(Merge).unwrap());
+            running.tick().unwrap();
+            assert!(world.told().contains("1.3.0 is at step 1 of 1"), "{}", world.told());
+            running.settle().unwrap();
+        });
+        assert_eq!(world.row(), "1.3.0 | 1.3.0 | 1.3.0");
+    }
+}
+
+#[test]
+fn an_override_of_a_release_expires() {
+    for world in recorded(ROLLBACK) {
+        assert_eq!(world.host.green_pull_requests().len(), 1);
+        world.play(&[PassDay]);
+        assert_eq!(world.host.green_pull_requests().len(), 0);
     }
 }
 
