@@ -1,5 +1,5 @@
 # The files and the configuration of `cargo xtask image`, built by a container engine. See docs/image.md.
-FROM rust:1.95.0-slim-bookworm AS build
+FROM rust:1.100.1-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends curl musl-tools \
     && rustup target add "$(uname -m)-unknown-linux-musl"
 WORKDIR /konfidence

@@ -8,8 +8,8 @@ on:
 permissions:
   contents: read
 env:
-  RUSTUP_TOOLCHAIN: 1.95.0
-  # What the static builds need in addition to the image rust:1.95.0-bookworm. That image is the system of the Dockerfile;
+  RUSTUP_TOOLCHAIN: 1.100.1
+  # What the static builds need in addition to the image rust:1.100.1-bookworm. That image is the system of the Dockerfile;
   # the C headers of newer systems name functions that musl lacks.
   CROSS_PACKAGES: musl-tools gcc-aarch64-linux-gnu libc6-dev-arm64-cross
 
@@ -26,7 +26,7 @@ jobs:
       matrix:
         arch: [amd64, arm64]
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     steps:
       - uses: actions/checkout@v5
       - &cross-tools
@@ -48,7 +48,7 @@ jobs:
   images:
     needs: programs
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     outputs:
       image: ${{ steps.build.outputs.image }}
       git-image: ${{ steps.build.outputs.git-image }}
@@ -83,7 +83,7 @@ jobs:
       matrix:
         arch: [amd64, arm64]
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     steps:
       - uses: actions/checkout@v5
       - *cross-tools

@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 120
     # The test node needs Debian's packages, and root with the right to create namespaces.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --privileged --init
       # The node's containers need a folder that is not on an overlay itself.
       volumes: [/tmp]

@@ -18,8 +18,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::metrics::Metrics;
 
-pub use crate::deprecated::http::*;
-
 /// Maximum number of open connections. Beyond it the oldest is closed, so that idle ones neither use up the file
 /// descriptors nor keep a probe out.
 const MAX_CONNECTIONS: usize = 128;

@@ -12,11 +12,8 @@
 
 mod agent;
 pub mod arguments;
-mod deprecated;
 pub mod domains;
 pub mod http;
 pub mod metrics;
 pub mod text;
 pub mod usage;
-
-pub use deprecated::{client, events, runtime, store, wiring};

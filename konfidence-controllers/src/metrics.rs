@@ -26,8 +26,6 @@ use promotion::PromotionMetrics;
 pub(crate) use series::{By, Labels, metric, seconds, sides};
 use upgrade::UpgradeMetrics;
 
-pub use crate::deprecated::metrics::*;
-
 /// Bucket bounds in seconds, up to a week of waiting for approval.
 pub(crate) const WAIT: [f64; 12] =
     [1.0, 2.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0, 14_400.0, 43_200.0, 86_400.0, 604_800.0];

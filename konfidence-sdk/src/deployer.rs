@@ -17,9 +17,6 @@
 //! `docs/spec/routing.md`. A pass decides for one VectorDeployment.
 //!
 //! A team's own application needs no template: [`application`](crate::application) releases it under its own names.
-//! [`InPlace`] is another name of that domain.
 
-#[doc(no_inline)]
-pub use konfidence_sdk_application::{ApplicationStore as InPlaceStore, Applications as InPlace};
 #[doc(inline)]
 pub use konfidence_sdk_deployer::*;

@@ -24,31 +24,3 @@
 
 #[doc(inline)]
 pub use konfidence_sdk_core::registry::*;
-
-/// The released paths of `application::format`.
-#[doc(hidden)]
-pub mod application {
-    pub use konfidence_sdk_application::format::{
-        ARTIFACT, Application, CONFIG, Chart, MAX_BYTES, MAX_LAYER_BYTES, MAX_PLAN_BYTES, Part, Patch, Pin, SecretKey,
-        StagePlan as Plan, find, pin_images, read, read_objects, split_image, texts, visit_containers,
-    };
-
-    pub mod layout {
-        pub use konfidence_sdk_application::format::layout::{
-            Autoscaler, CopyLayout as Copy, Deployment, ID_LENGTH, Labels, Layout, Service,
-        };
-    }
-
-    /// The stateless kinds of the release 9967c93, by API group. No rule reads this list.
-    pub const PRUNED: [(&str, &[&str]); 9] = [
-        ("", &["ConfigMap", "Service", "ServiceAccount"]),
-        ("apps", &["DaemonSet", "Deployment"]),
-        ("autoscaling", &["HorizontalPodAutoscaler"]),
-        ("batch", &["CronJob", "Job"]),
-        ("gateway.networking.k8s.io", &["GRPCRoute", "HTTPRoute"]),
-        ("monitoring.coreos.com", &["PodMonitor", "PrometheusRule", "ServiceMonitor"]),
-        ("networking.k8s.io", &["Ingress", "NetworkPolicy"]),
-        ("policy", &["PodDisruptionBudget"]),
-        ("rbac.authorization.k8s.io", &["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]),
-    ];
-}

@@ -1,4 +1,4 @@
-//! Further fields of the first seven kinds, whose structs are exhaustive and cannot grow. Each is an annotation with a type.
+//! The settings that users give as annotations, each with its type.
 //!
 //! ```
 //! use konfidence_types::VectorTemplate;

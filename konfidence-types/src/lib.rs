@@ -39,7 +39,6 @@
 #![allow(clippy::duplicated_attributes)]
 
 mod condition;
-mod deprecated;
 mod go_duration;
 mod landscape;
 mod reason;
@@ -72,7 +71,6 @@ pub mod pushes;
 pub mod upgrade;
 
 pub use condition::{Condition, Conditions, Time, condition, condition_type};
-pub use deprecated::*;
 pub use go_duration::{GoDuration, ParseGoDurationError};
 pub use landscape::{LANDSCAPE_FINALIZER, Landscape, LandscapeSpec, LandscapeStatus, MAX_LANDSCAPE_NAME};
 pub use reason::{
@@ -85,8 +83,7 @@ pub use signature::{
     SignaturePolicy,
 };
 pub use stage::{
-    ActiveRecord, MAX_STAGE_NAME, PathRewrite, RefusedActivation, RouteRule, Stage, StageSpec, StageStatus,
-    VectorDeploymentRef,
+    MAX_STAGE_NAME, PathRewrite, RefusedActivation, RouteRule, Stage, StageSpec, StageStatus, VectorDeploymentRef,
 };
 pub use vector_promotion::{
     Approval, MAX_SEQUENCE, PromotedStageRef, PromotionState, Rejection, VectorPromotion, VectorPromotionSpec,

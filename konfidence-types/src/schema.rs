@@ -144,21 +144,6 @@ pub(crate) fn unobserved_at_first(schema: &mut Schema) {
     add_observed_generation(schema, "-1 until the controller has written the status, and absent afterwards.");
 }
 
-/// Adds to the status of a Stage the fields that its exhaustive struct lacks. `observedGeneration` has no default, because only
-/// delivery writes that status.
-pub(crate) fn observed_by_delivery(schema: &mut Schema) {
-    add_observed_generation(schema, "`metadata.generation` that `Ready` was computed for.");
-    let inlined = schemars::generate::SchemaSettings::openapi3().with(|settings| {
-        settings.inline_subschemas = true;
-        settings.meta_schema = None;
-    });
-    let mut agent = inlined.into_generator().into_root_schema_for::<crate::cluster::AgentNotes>();
-    agent.remove("title");
-    if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
-        properties.entry("agent").or_insert(agent.into());
-    }
-}
-
 fn add_observed_generation(schema: &mut Schema, description: &str) {
     if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
         let field = serde_json::json!({"description": description, "type": "integer", "format": "int64"});

@@ -4,7 +4,9 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, Time, schema};
+use crate::cluster::AgentNotes;
+use crate::delivery::{ActiveVector, Checked};
+use crate::{Condition, schema};
 
 /// Maximum length of a Stage's name, in characters: the id of a vector on the Stage is derived from it, and has at most
 /// 63 as a label and header value.
@@ -51,7 +53,7 @@ pub struct StageSpec {
 /// Observed state of a Stage.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null, transform = schema::observed_by_delivery)]
+#[schemars(transform = schema::absent_not_null)]
 pub struct StageStatus {
     /// `Ready` (of the desired vector) and `Serving` (of the vector that users get).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -65,12 +67,35 @@ pub struct StageStatus {
     #[schemars(inner(regex(pattern = schema::NO_CONTROL_CHARACTERS)))]
     pub vector_history: Vec<String>,
     /// The active vector and its route, complete enough to restore the route.
+    // A record that cannot be understood is kept as it is, and so is never taken for none (R79).
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<crate::delivery::ActiveVector>")]
-    pub active: Option<ActiveRecord>,
+    #[schemars(with = "Option<ActiveVector>")]
+    pub active: Option<Checked<ActiveVector>>,
     /// The activation that was refused last; removed by the next one that succeeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<RefusedActivation>,
+    /// What the agent of its cluster notes in the status of a Stage. Only `serial` is there unless the Stage is held.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent: Option<Box<AgentNotes>>,
+    /// `metadata.generation` that `Ready` was computed for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+}
+
+impl StageStatus {
+    /// Returns the same as [`Stage::active`].
+    pub fn active(&self) -> Option<&ActiveVector> {
+        self.active.as_ref()?.get().ok()
+    }
+}
+
+impl Stage {
+    /// Returns the active vector, if the Stage has one whose record this version understands.
+    ///
+    /// `None` does not prove that the Stage serves nothing. For that, check that `status.active` is absent.
+    pub fn active(&self) -> Option<&ActiveVector> {
+        self.status.as_ref()?.active()
+    }
 }
 
 /// A reference to a `VectorDeployment`.
@@ -88,32 +113,6 @@ pub struct VectorDeploymentRef {
     /// Namespace of the object; absent: the Stage's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
-}
-
-/// The active vector of a Stage, and the rules of its route.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null)]
-pub struct ActiveRecord {
-    /// Name of the `StageVersion`.
-    pub stage_version: String,
-    /// Name of the `VectorDeployment`, which is the vector id.
-    pub vector_deployment: String,
-    /// The active vector.
-    #[schemars(regex(pattern = schema::NO_CONTROL_CHARACTERS))]
-    pub vector: String,
-    /// `metadata.generation` of the Stage that the vector was activated for.
-    #[schemars(range(min = 1))]
-    pub stage_generation: i64,
-    /// The rules of the route, sorted by name. Empty: nothing is exposed, and there is no route.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 16))]
-    pub rules: Vec<RouteRule>,
-    /// When the vector became active.
-    pub activated_at: Time,
-    /// `stageVersion` of the record before this one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub previous: Option<String>,
 }
 
 /// One exposed result: `/<name>` is served by a port of a Service.

@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::pushes::{Origin, Waiter};
 use crate::vocabulary::vocabulary;
 use crate::{Condition, GoDuration, SignaturePolicy, schema};
 
@@ -154,7 +155,7 @@ pub struct VectorConfig {
 /// Observed state of a template.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null, transform = crate::pushes::extend_status)]
+#[schemars(transform = schema::absent_not_null)]
 pub struct VectorTemplateStatus {
     /// Condition `Ready`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -173,6 +174,19 @@ pub struct VectorTemplateStatus {
     /// `metadata.generation` that `Ready` was computed for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// Where the last 100 vectors of `konfidence push` came from, and earlier ones that a stage still needs, newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub origins: Vec<Origin>,
+    /// The pushes that wait for their turn, in their order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<Waiter>,
+}
+
+impl VectorTemplateStatus {
+    /// Returns the vector published last. It is empty if there is none yet.
+    pub fn latest(&self) -> &str {
+        self.latest_vector.as_deref().unwrap_or_default()
+    }
 }
 
 /// Changes of a vector against the previous one.

@@ -192,7 +192,7 @@ fn imports_across(sdk: &BTreeMap<PathBuf, String>, domains: &[&str]) -> Vec<Stri
         // The simulator's plugs are siblings of its kernel, and kinds are strings there: the mere word counts.
         // It has a history of its own, that of the writes.
         let is_named = |other: &str| match in_core {
-            Some(room) => room != other && room != "deprecated" && names(text, other),
+            Some(room) => room != other && names(text, other),
             None => path.starts_with("sim/src/kernel") && other != "history" && text.to_lowercase().contains(other),
         };
         violations.extend(domains.iter().filter(|other| is_named(other)).map(|other| {

@@ -7,7 +7,6 @@
 //! | `cargo xtask openapi [--check]` | writes `docs/openapi/` from the API's routes; with `--check` fails if it is stale |
 //! | `cargo xtask manifests [--check]` | writes `deploy/manifests/` from the chart; with `--check` fails if they are stale |
 //! | `cargo xtask ablation [--check]` | finds the steps that show what each rule prevents, and writes `target/rule-ablation.md`; with `--check` only replays them |
-//! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
 //! | `cargo xtask book [--check]` | writes `docs/kinds/`, checks the pages and builds `target/book`; with `--check` fails if `docs/kinds/` is stale |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
 //! | `cargo xtask image [--verify]` | builds the container image of the controllers into `target/image` |
@@ -30,7 +29,7 @@
 //! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |
 //! | `cargo xtask bench policy`, `rollout`, `history` | measure gates, rollouts, and histories with notifications |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
-//! | `cargo xtask compat` | checks that nothing breaks a program written against the last release |
+//! | `cargo xtask compat` | checks the last release's commands, output, metrics, kinds and chart values |
 //! | `cargo xtask release VERSION` | sets the version, and records the work tree as a release in `tests/released/` |
 //! | `cargo xtask release --repository R --registry R` | builds the files of a release into `target/release-files`; `--publish` pushes its image and chart |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
@@ -41,7 +40,6 @@
 //! | `cargo xtask test --only PART,...` | runs only these further parts, or pieces of them such as `git/hosts` |
 
 mod ablation;
-mod api;
 mod apiserver;
 mod book;
 mod cluster;
@@ -127,12 +125,6 @@ enum Task {
         #[arg(long)]
         release: bool,
     },
-    /// Check the documentation, and write the public API of the libraries to docs/api
-    Api {
-        /// Write nothing; fail if a file is stale
-        #[arg(long)]
-        check: bool,
-    },
     /// Write the API reference to docs/kinds, check the pages, and build the book into target/book
     Book {
         /// Write nothing to docs; fail if the reference is stale
@@ -188,9 +180,9 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
-    /// Check that nothing breaks a program written against the last release
+    /// Check the last release's commands, output, metrics, kinds and chart values
     Compat {
-        /// Use the programs and the documentation that are built already
+        /// Use the programs that are built already
         #[arg(long)]
         no_build: bool,
     },
@@ -227,9 +219,6 @@ enum Task {
 }
 
 fn main() -> ExitCode {
-    if let Some(exit) = api::act_as_rustdoc() {
-        return exit;
-    }
     let root = root();
     let done = match Arguments::parse().task {
         Task::Crds { check } => crds::run(&root, check),
@@ -238,7 +227,6 @@ fn main() -> ExitCode {
         Task::Rbac { check } => rbac::run(&root, check),
         Task::Ablation { check, release } => ablation::run(&root, check, release),
         Task::Mutants { files } => mutants::run(&root, &files),
-        Task::Api { check } => api::run(&root, check),
         Task::Book { check } => book::run(&root, check),
         Task::BookLinks { arguments } => book::preprocess(&arguments),
         Task::Image { arguments } => program::run(&root, "dev", "oci-image", &arguments),

@@ -14,7 +14,7 @@ use crate::{TaskResult, compat, manifests, program, version};
 #[command(no_binary_name = true)]
 struct Record {
     version: String,
-    /// Use the programs and the documentation that are built already
+    /// Use the programs that are built already
     #[arg(long)]
     no_build: bool,
 }

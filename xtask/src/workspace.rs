@@ -1,6 +1,5 @@
 //! The packages of the workspace, as cargo describes them.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
@@ -12,7 +11,6 @@ use crate::{TaskError, TaskResult, program};
 pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) manifest_path: PathBuf,
-    pub(crate) features: BTreeMap<String, Vec<String>>,
     pub(crate) targets: Vec<Target>,
     pub(crate) metadata: Value,
     /// Whether cargo selects it when a command names no package.

@@ -16,7 +16,7 @@ runs:
         rustup component add clippy rustfmt
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.26"
+        go-version: "1.27"
         cache: false
     - uses: mamba-org/setup-micromamba@v2
       with:

@@ -6,6 +6,7 @@ use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
 use konfidence_sdk::policy::{Verifications, freeze_environment};
 use konfidence_sdk::project::ProjectError;
+use konfidence_sdk::promotion::Asked;
 use konfidence_sdk::promotion::{Inbox, Promotions, Snapshot, load};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
@@ -71,7 +72,7 @@ impl Performer<'_> {
                     Box::pin(self.approve_version(landscape, version, comment)).await?
                 }
                 Operation::Stage(landscape, operation) => Box::pin(self.on_stage(landscape, operation)).await?,
-                Operation::Lift => done(&self.policies().lift_as(&self.key(), user).await?),
+                Operation::Lift => done(&self.policies().lift(&self.key(), user).await?),
                 Operation::ReportOrder(report) => {
                     let checks = Reconciler::over(
                         Verifications::default(),
@@ -93,7 +94,9 @@ impl Performer<'_> {
                 Operation::Promote(text, reason) => {
                     done(&self.project().promote(&self.action.name, text, &self.request(reason)).await?)
                 }
-                Operation::Release => done(&self.promotions().release_if(&self.key(), user, &is_unchanged).await?),
+                Operation::Release => {
+                    done(&self.promotions().release(&self.key(), Asked::by(user).only_if(&is_unchanged)).await?)
+                }
                 Operation::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,
                 Operation::Refresh => {
                     done(&assembly::refresh(&self.store, &self.key(), self.call.now()).await?.template)

@@ -1,6 +1,7 @@
 //! The operations on a Stage: its gates, its rollout, and its rollback. Their bodies name what the user has decided on.
 
 use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::policy::OverrideFor;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
 use konfidence_sdk::project::{Project, ProjectError, Request};
 use konfidence_sdk::promotion::Refusal;
@@ -119,7 +120,7 @@ impl Performer<'_> {
                 done(&policies.freeze(project, &target(*whole_landscape), &author.name, reason, None).await?)
             }
             StageOperation::Unfreeze { whole_landscape } => {
-                done(&policies.unfreeze_as(project, &target(*whole_landscape), &author.name).await?)
+                done(&policies.unfreeze(project, &target(*whole_landscape), &author.name).await?)
             }
             StageOperation::Override { promotion, gates, reason, duration } => {
                 let promotion = match promotion.as_ref().map(|name| Key::<VectorPromotion>::new(project, name)) {
@@ -129,7 +130,18 @@ impl Performer<'_> {
                     None => None,
                 };
                 let duration = duration.unwrap_or(GoDuration::from_secs(3600));
-                done(&policies.override_gates(&stage, promotion.as_deref(), gates, duration, &author, reason).await?)
+                done(
+                    &policies
+                        .override_gates(
+                            &stage,
+                            promotion.as_deref().map_or(OverrideFor::Stage(None), OverrideFor::Promotion),
+                            gates,
+                            duration,
+                            &author,
+                            reason,
+                        )
+                        .await?,
+                )
             }
             StageOperation::Report(report) => done(&policies.report(&stage, report, &author).await?),
             StageOperation::Pause { reason } => edited(&policies.pause_rollout(&stage, &author, reason).await?),

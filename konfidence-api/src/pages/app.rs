@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use konfidence_sdk::project::versions::internal::{LandscapeStage, is_read_only};
 use konfidence_sdk::project::versions::{State, VersionTable, Versions};
 use konfidence_sdk::types::VectorPromotion;
+use konfidence_sdk::types::delivery::ActiveVector;
 use konfidence_sdk::types::history::Release;
 use maud::{Markup, html};
 
@@ -46,14 +47,14 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 
 fn stage_card(call: &Call, table: &VersionTable, column: usize, stage: &LandscapeStage, buttons: &[Markup]) -> Markup {
     let decisions: Decisions<'_> = table.decisions.iter().map(|review| (&*review.promotion, review)).collect();
-    let active = stage.stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.stage.active();
     let body = html! {
         div.body.stack {
             @for row in &table.rows { @if let Some(Some(cell)) = row.cells.get(column) { div data-key=(row.name) {
                 @if table.rows.len() > 1 { p.dim.small { (row.name) } }
                 (apps::cell(call, None, cell, &decisions))
             } } }
-            @if let Some(active) = active { p.dim.small { "Last successful release: " (at(active.activated_at.0)) } }
+            @if let Some(time) = active.and_then(ActiveVector::since) { p.dim.small { "Last successful release: " (at(time)) } }
         }
         @if !buttons.is_empty() { footer { @for button in buttons { (button) } } }
     };

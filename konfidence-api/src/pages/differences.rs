@@ -118,7 +118,7 @@ impl<'a> Differences<'a> {
             let found = placed.map(|placed| warnings_of_versions(to, placed, source)).unwrap_or_default();
             return html! { (super::reviews::warnings(&found)) (not_examined()) };
         };
-        let active = status.active.as_ref().map_or("", |it| &it.vector);
+        let active = status.active().map_or("", |it| &it.vector);
         let has_run = status.vector_history.iter().any(|earlier| earlier == to);
         let direction = if has_run { Direction::Back } else { Direction::Forward };
         let change = self.call.service.registries.applications(self.call, [active, to], &stage.name_any(), direction);

@@ -7,7 +7,7 @@ use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::store::{ObjectStore, Query};
-use konfidence_sdk::types::pushes::{Origin, PushedTemplate};
+use konfidence_sdk::types::pushes::Origin;
 use konfidence_sdk::types::{Stage, VectorTemplate};
 use maud::{Markup, html};
 
@@ -62,14 +62,14 @@ async fn stored(call: &Call, project: &str) -> Answer<Vec<Origin>> {
     if !call.service.serves(Area::Promotion) || !call.may_list::<VectorTemplate>(project).await? {
         return Ok(Vec::new());
     }
-    let templates = call.service.store.list(&Query::<PushedTemplate>::within(project)).await?.items;
+    let templates = call.service.store.list_live(&Query::<VectorTemplate>::within(project)).await?.items;
     let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
     Ok(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect())
 }
 
 /// Shows where `vector` came from, and the images that it would change in `stage`.
 pub(super) fn section(origins: &Origins, stage: &Stage, vector: &str) -> Markup {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or("", |it| &it.vector);
+    let active = stage.active().map_or("", |it| &it.vector);
     let own = origins.provenance(vector, active);
     let changes = origins.changes_in(stage, vector);
     let hotfixes = origins.lost_hotfixes(stage, &[], vector);

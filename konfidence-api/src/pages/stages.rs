@@ -60,7 +60,7 @@ fn history_alone(call: &Call, history: &StageHistory) -> Page {
 
 /// Shows the active vector, and above it those that may answer unless that is the same (D96).
 fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.active();
     let answering = stage.answering();
     let is_edited = read::standing(stage).0 == read::Standing::Edited;
     let is_displaced = answering.iter().any(|vector| active.is_none_or(|active| active.vector != *vector));
@@ -74,7 +74,7 @@ fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
         }
         @if let Some(active) = active {
             dt { (if is_edited { "Before the hotfix" } else if is_displaced { "Active" } else { "Serving" }) }
-            dd.row.wrap { (vector_link(call, marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
+            dd.row.wrap { (vector_link(call, marks, &active.vector)) @if let Some(time) = active.since() { span.dim { "since " (at(time)) } } }
         }
     }
 }
@@ -112,7 +112,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
     let actions = actions(call, &stage).await?;
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
-    let active = status.active.as_ref().map(|active| &*active.vector);
+    let active = status.active().map(|active| &*active.vector);
     let others = stage.answering().into_iter().chain(status.vector_history.iter().map(String::as_str));
     let marks = Marks::new([wanted].into_iter().chain(active).chain(others)).with(wording.as_ref());
     let (failures, mut reports): (Vec<_>, Vec<_>) = ["return", "active", "impact", "remarks"]
@@ -123,7 +123,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let mut said = headlines(&explanation);
     let is_delivered = stage_look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
     said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
-    let spared = status.active.as_ref().filter(|_| read::is_served_after_failure(&stage));
+    let spared = status.active().filter(|_| read::is_served_after_failure(&stage));
     // The card of the rollout has the cause.
     let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
     said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
@@ -175,7 +175,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 @if let Some(versions) = Versions::in_git(&stage) { (vectors::versions_card("as git has them", &versions)) }
                 @else if let Some(vector) = serving { (vectors::components(call, vector)) }
                 @if let Some(history) = &history { (timeline::show(call, history, &origins::read(call).await?, wording.as_ref())) }
-                @if let Some(active) = status.active.as_ref().filter(|active| !active.rules.is_empty()) {
+                @if let Some(active) = status.active().filter(|active| !active.rules.is_empty()) {
                     (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {
                         @for rule in &active.rules {
                             tr {

@@ -2,6 +2,7 @@
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::project::versions::Versions;
+use konfidence_sdk::types::delivery::ActiveVector;
 use konfidence_sdk::types::{Stage, VectorTemplate, condition, condition_type};
 use maud::{Markup, html};
 
@@ -22,13 +23,13 @@ pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
 /// Returns the state of a Stage in a few words.
 pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
     let (look, word) = stage_look(stage);
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|_| look == DONE);
+    let active = stage.active().filter(|_| look == DONE);
     let shown = read::shown_vector(stage);
     let others: Vec<_> = stage.answering().into_iter().filter(|vector| *vector != shown).collect();
     let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", shown].contains(wanted) && !others.contains(wanted));
     let text = html! {
         (word)
-        @if let Some(active) = active { " for " (since(active.activated_at.0, now)) }
+        @if let Some(time) = active.and_then(ActiveVector::since) { " for " (since(time, now)) }
         @if let Some(wanted) = wanted { ": " (version(wanted)) }
         @for other in others { "; " (version(other)) " may answer too" }
     };

@@ -152,7 +152,7 @@ pub(crate) enum Standing {
 pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
     let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let [ready, serving] = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.active();
     let is_stalled = condition(conditions, condition_type::STALLED).is_some_and(|stalled| stalled.status == "True");
     let is_returning = state_of_return(stage) == Some(ReturnReason::Returning);
     match (ready.map(|ready| &*ready.reason), serving.map(|serving| &*serving.reason)) {
@@ -209,7 +209,7 @@ pub(crate) fn is_served_after_failure(stage: &Stage) -> bool {
 ///
 /// Of several that may answer it is the active one, unless the return to that has failed (D96).
 pub(crate) fn shown_vector(stage: &Stage) -> &str {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).map(|active| active.vector.as_str());
+    let active = stage.active().map(|active| active.vector.as_str());
     let answering = stage.answering();
     let has_failed = state_of_return(stage) == Some(ReturnReason::ReturnFailed);
     let leading = active.filter(|active| answering.contains(active) && !has_failed);

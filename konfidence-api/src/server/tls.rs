@@ -28,6 +28,7 @@ impl Tls {
     pub(crate) fn acceptor(certificate: PathBuf, key: PathBuf) -> Result<TlsAcceptor, String> {
         let tls = Self { files: [certificate, key], current: Mutex::default() };
         tls.reload()?;
+        #[expect(deprecated, reason = "kube uses ring too, and the other provider would add a second library in C")]
         let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
         let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
         Ok(Arc::new(builder.with_no_client_auth().with_cert_resolver(Arc::new(tls))).into())
@@ -48,6 +49,7 @@ impl Tls {
         let chain = CertificateDer::pem_slice_iter(&certificate).collect::<Result<_, _>>();
         let chain = chain.map_err(|error| invalid(error.to_string()))?;
         let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| invalid(error.to_string()))?;
+        #[expect(deprecated, reason = "kube uses ring too, and the other provider would add a second library in C")]
         let pair = CertifiedKey::from_der(chain, key, &ring::default_provider());
         current.1 = Some(Arc::new(pair.map_err(|error| invalid(error.to_string()))?));
         Ok(())

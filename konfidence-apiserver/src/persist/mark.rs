@@ -64,20 +64,12 @@ impl Mark {
 pub(super) fn encode(format: u64, revision: u64) -> [u8; 32] {
     let mut bytes = [0; 32];
     let all = [MAGIC, format, revision, checksum([MAGIC, format, revision])];
-    for (place, word) in bytes.chunks_exact_mut(8).zip(all) {
-        place.copy_from_slice(&word.to_le_bytes());
-    }
+    bytes.copy_from_slice(all.map(u64::to_le_bytes).as_flattened());
     bytes
 }
 
 fn words(bytes: [u8; 32]) -> [u64; 4] {
-    let mut words = [0; 4];
-    for (word, place) in words.iter_mut().zip(bytes.chunks_exact(8)) {
-        let mut eight = [0; 8];
-        eight.copy_from_slice(place);
-        *word = u64::from_le_bytes(eight);
-    }
-    words
+    std::array::from_fn(|index| u64::from_le_bytes(bytes.as_chunks().0[index]))
 }
 
 fn checksum(words: [u64; 3]) -> u64 {

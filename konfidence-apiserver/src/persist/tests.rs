@@ -7,7 +7,7 @@ use futures::executor::block_on;
 use jiff::Timestamp;
 use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Collection, EngineError, Listing, ResourceType, Scope, seeded};
-use redb::{ReadableDatabase, TableDefinition};
+use redb::{ReadableDatabase, ReadableTable, TableDefinition};
 use serde_json::{Value, json};
 
 use super::*;

@@ -14,8 +14,8 @@ use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::RoleBinding;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
 use konfidence_types::cluster::lease::{RIVAL, TOKEN_EXPIRES};
-use konfidence_types::delivery::{APPLICATION_TYPE, DeliveredStage, DeploymentTarget};
-use konfidence_types::{GoDuration, Landscape, label};
+use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
+use konfidence_types::{GoDuration, Landscape, Stage, label};
 use kube::ResourceExt;
 use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
@@ -163,8 +163,8 @@ impl Join {
                  `connection: {{type: agent, cluster: {cluster}}}`, as `konfidence init --cluster` does"
             )));
         }
-        let stages = store.list(&Query::<DeliveredStage>::within(&namespace)).await?.items;
-        let serves_elsewhere = |it: &DeliveredStage| {
+        let stages = store.list(&Query::<Stage>::within(&namespace)).await?.items;
+        let serves_elsewhere = |it: &Stage| {
             it.status.as_ref().is_some_and(|it| it.active.is_some()) && cluster_of(it).as_ref() != Some(cluster)
         };
         if let Some(stage) = stages.iter().find(|it| serves_elsewhere(it)).map(|it| it.name_any()) {

@@ -12,10 +12,9 @@ mod resume;
 use clap::{Args, Subcommand};
 use konfidence_sdk::naming::check_cluster_name;
 use konfidence_sdk::store::{ObjectStore, Query};
-use konfidence_types::Conditions;
 use konfidence_types::cluster::{CLUSTER, ClusterReason};
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::{Conditions, Stage};
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -58,7 +57,7 @@ fn cluster_name(text: &str) -> Result<String, String> {
     check_cluster_name(text).map(|()| text.to_owned())
 }
 
-fn cluster_of(stage: &DeliveredStage) -> Option<String> {
+fn cluster_of(stage: &Stage) -> Option<String> {
     CLUSTER.read(&stage.metadata)?.ok()
 }
 
@@ -85,9 +84,9 @@ impl Remove {
     async fn run(self) -> Result<(), Failure> {
         let (cluster, name) = (self.cluster.connect().await?, &self.name);
         let hub = Hub::find(&cluster).await?;
-        let stages = cluster.store.list(&Query::<DeliveredStage>::all()).await?.items;
+        let stages = cluster.store.list(&Query::<Stage>::all()).await?.items;
         let is_removed =
-            |it: &DeliveredStage| it.condition(READY).is_some_and(|it| it.reason == ClusterReason::Removed.as_str());
+            |it: &Stage| it.condition(READY).is_some_and(|it| it.reason == ClusterReason::Removed.as_str());
         let stage = stages.iter().find(|it| cluster_of(it).as_ref() == Some(name) && !is_removed(it));
         if let Some(stage) = stage.filter(|_| !self.force) {
             let (namespace, stage) = (stage.namespace().unwrap_or_default(), stage.name_any());

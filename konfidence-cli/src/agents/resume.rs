@@ -4,7 +4,6 @@ use clap::Args;
 use konfidence_sdk::delivery::remote::{ResumeRequest, resume};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::Stage;
-use konfidence_types::delivery::DeliveredStage;
 use kube::ResourceExt;
 
 use crate::failure::Failure;
@@ -57,7 +56,7 @@ impl Resume {
 }
 
 /// Names each vector once that the agent reports as having served, apart from the one that the Stage asks for.
-fn earlier_vectors(stage: &DeliveredStage) -> Vec<String> {
+fn earlier_vectors(stage: &Stage) -> Vec<String> {
     let status = stage.status.clone().unwrap_or_default();
     let rolled_back = status.agent.unwrap_or_default().rolled_back;
     let mut named = Vec::new();

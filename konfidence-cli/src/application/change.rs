@@ -89,7 +89,7 @@ impl Content {
 impl Running {
     pub(super) async fn read(reader: &Reader, stage: &Stage) -> Result<Self, Failure> {
         let status = stage.status.clone().unwrap_or_default();
-        let vector = status.active.map(|active| active.vector).unwrap_or_default();
+        let vector = status.active().map(|active| active.vector.clone()).unwrap_or_default();
         let content = Content::read(reader, &vector, stage.metadata.name.as_deref().unwrap_or_default()).await?;
         let is_incomplete = condition(&status.conditions, RETURN_INCOMPLETE).is_some();
         Ok(Self { vector, history: status.vector_history, is_incomplete, stage: stage.clone(), content })

@@ -4,8 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use konfidence_sdk::application::config::FILE;
-use konfidence_types::delivery::DeliveredStage;
-use konfidence_types::{Conditions, VectorPromotion, annotation, condition_type};
+use konfidence_types::{Conditions, Stage, VectorPromotion, annotation, condition_type};
 use kube::{Api, ResourceExt};
 
 use super::narrator::{Narrator, report, tell};
@@ -54,7 +53,7 @@ async fn release(narrator: &Narrator, embedded: &Embedded, trial: &Trial) -> Res
         trial.push("bot", &format!("dev/{app}: build {tag}"))?;
         report(format!("a bot commits {app} {tag} to dev"))?;
     }
-    let stages = Api::<DeliveredStage>::namespaced(embedded.client(), "shop-dev-stage");
+    let stages = Api::<Stage>::namespaced(embedded.client(), "shop-dev-stage");
     let promotions = Api::<VectorPromotion>::namespaced(embedded.client(), "shop");
     until(Duration::from_mins(5), async || {
         let is_offered = promotions

@@ -1,11 +1,11 @@
 //! The findings for a forge: GitHub's annotations, and SARIF (F31).
 
 use std::collections::BTreeSet;
-use std::fmt::Write;
 
 use konfidence_sdk_base::text::OneLine;
 use konfidence_sdk_impact::forecast::Report;
 use konfidence_sdk_impact::rules::{Finding, is_notable};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 fn notable(report: &Report) -> impl Iterator<Item = &Finding> {
@@ -27,21 +27,16 @@ fn place(finding: &Finding) -> Option<(&str, Option<usize>)> {
     finding.template.as_deref().map(|template| (template, None)).or(file)
 }
 
-/// Encodes each byte that `keeps` refuses, as a URL does.
-fn encoded(text: &str, keeps: impl Fn(char) -> bool) -> String {
-    let mut encoded = String::new();
-    for letter in text.chars() {
-        if keeps(letter) {
-            encoded.push(letter);
-        } else {
-            letter.to_string().bytes().for_each(|byte| _ = write!(encoded, "%{byte:02X}"));
-        }
-    }
-    encoded
+/// What may not stand in the path of a URI.
+const NOT_IN_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
+
+/// Escapes a line for a workflow command. GitHub decodes only these few sequences, so it is no URL encoding.
+fn escaped(line: &str) -> String {
+    line.replace('%', "%25")
 }
 
 fn file_property(file: &str) -> String {
-    format!("file={}", encoded(&OneLine(file).to_string(), |letter| !"%:,".contains(letter)))
+    format!("file={}", escaped(&OneLine(file).to_string()).replace(':', "%3A").replace(',', "%2C"))
 }
 
 /// Returns a command of GitHub Actions for each finding.
@@ -59,17 +54,14 @@ pub(super) fn for_github(report: &Report) -> Vec<String> {
             properties.push(file_property(file));
             properties.extend(line.map(|line| format!("line={line}")));
         }
-        format!("::{level} {}::{}", properties.join(","), encoded(&message(finding), |letter| letter != '%'))
+        format!("::{level} {}::{}", properties.join(","), escaped(&message(finding)))
     };
     // A change of a base has the same finding in each overlay.
     let mut seen = BTreeSet::new();
-    let broken = report.forecast.broken.iter().map(|broken| {
-        format!(
-            "::error {}::{}",
-            file_property(&broken.file),
-            encoded(&OneLine(broken).to_string(), |letter| letter != '%')
-        )
-    });
+    let broken =
+        report.forecast.broken.iter().map(|broken| {
+            format!("::error {}::{}", file_property(&broken.file), escaped(&OneLine(broken).to_string()))
+        });
     broken.chain(notable(report).map(command)).filter(|command| seen.insert(command.clone())).collect()
 }
 
@@ -77,7 +69,7 @@ pub(super) fn sarif(report: &Report) -> Value {
     let result = |finding: &Finding| {
         let mut location = json!({"logicalLocations": [{"name": finding.object, "kind": "resource"}]});
         if let Some((file, line)) = place(finding) {
-            let uri = encoded(file, |letter| letter.is_ascii_alphanumeric() || "-._/".contains(letter));
+            let uri = utf8_percent_encode(file, NOT_IN_PATH).to_string();
             location["physicalLocation"] =
                 json!({"artifactLocation": {"uri": uri}, "region": {"startLine": line.unwrap_or(1)}});
         }

@@ -87,22 +87,10 @@ pub(crate) fn path(text: &str) -> Result<PathBuf, String> {
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it.
 pub(crate) fn decode(bytes: &[u8]) -> Result<String, String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks();
-        let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>();
-        text.ok().filter(|_| rest.is_empty()).ok_or("it begins as UTF-16, but does not continue so")
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => str::from_utf8(rest).map(str::to_owned).map_err(|error| {
-            let line = rest[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-            format!("line {line} is not UTF-8")
-        })?,
-    };
+    let text = konfidence_sdk_base::text::decode(bytes).map_err(|line| format!("line {line} is not UTF-8"))?;
     // The parser would take the first of them for the end of the text.
     if text.contains('\0') {
         return Err("it has zero bytes, as a binary file, UTF-32, or UTF-16 without a byte order mark has".into());
     }
-    Ok(text)
+    Ok(text.into_owned())
 }

@@ -96,7 +96,7 @@ async fn look(
     Ok(Some(match (gates.rollout.filter(|rollout| rollout.vector == vector), gates.holding_traffic.first()) {
         (Some(rollout), _) if rollout.failure.is_some() => {
             let answering = stage.answering().join(" or ");
-            let now = match stage.status.as_ref().and_then(|status| status.active.as_ref()) {
+            let now = match stage.active() {
                 _ if answering.is_empty() => answering,
                 Some(_) => format!("; {name} answers with {answering}"),
                 None => format!("; {name} has no earlier vector to roll back to"),
@@ -130,7 +130,7 @@ fn open_return(stage: &Stage) -> Option<&Condition> {
 }
 
 fn is_serving(stage: &Stage, vector: &str) -> bool {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.active();
     active.is_some_and(|active| active.vector == vector) && (stage.spec.vector != vector || is_active(stage))
 }
 

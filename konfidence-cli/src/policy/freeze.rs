@@ -115,8 +115,7 @@ impl Unfreeze {
         );
         match target(&cluster, &self.place).await? {
             Some(target) => {
-                let policy =
-                    cluster.policies().unfreeze_as(&cluster.namespace, &target, &cluster.caller().await?).await;
+                let policy = cluster.policies().unfreeze(&cluster.namespace, &target, &cluster.caller().await?).await;
                 let policy = policy.map_err(|refusal| for_gatekeepers("end a freeze", refusal))?;
                 for it in cluster.policies().overview(&cluster.namespace).await? {
                     let others = it.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
@@ -153,7 +152,7 @@ impl Lift {
         let cluster = self.result.cluster.connect().await?;
         let key = Key::new(&cluster.namespace, &self.policy.name);
         let before = cluster.policies().overview(&cluster.namespace).await?;
-        let policy = cluster.policies().lift_as(&key, &cluster.caller().await?).await;
+        let policy = cluster.policies().lift(&key, &cluster.caller().await?).await;
         let policy = policy.map_err(|refusal| for_gatekeepers("lift a policy", refusal))?;
         for it in before.iter().filter(|it| it.policies.contains(&self.policy.name)) {
             if it.rollout.as_ref().is_some_and(|rollout| rollout.failure.is_none()) {

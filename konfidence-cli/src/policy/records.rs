@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::indexes::CONFIGS_BY_TARGET;
 use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::policy::OverrideFor;
 use konfidence_sdk::policy::{CheckReport, StageName, Verifications};
 use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::store::{Key, ObjectStore, Query};
@@ -108,10 +109,11 @@ impl Override {
         }
         let Self { gates, duration, reason, .. } = &self;
         let overriding = cluster.act(async |author, _, policies| {
-            let record = match &self.vector {
-                Some(vector) => policies.override_gates_for(&stage, vector, gates, *duration, author, reason).await,
-                None => policies.override_gates(&stage, promotion.as_deref(), gates, *duration, author, reason).await,
+            let subject = match (&self.vector, &promotion) {
+                (None, Some(promotion)) => OverrideFor::Promotion(promotion),
+                (vector, _) => OverrideFor::Stage(vector.as_deref()),
             };
+            let record = policies.override_gates(&stage, subject, gates, *duration, author, reason).await;
             record.map_err(|refusal| for_gatekeepers("override this gate", refusal))
         });
         let (record, by) = overriding.await?;

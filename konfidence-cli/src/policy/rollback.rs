@@ -211,7 +211,7 @@ impl Rollback {
 fn warn_of_failed_return(stage: &Stage, to: &str) {
     let Some(status) = &stage.status else { return };
     let failure = condition(&status.conditions, RETURNED).filter(|returned| returned.reason == ReturnFailed.as_str());
-    let is_repeated = status.active.as_ref().is_some_and(|active| active.vector == to);
+    let is_repeated = status.active().is_some_and(|active| active.vector == to);
     if let Some(failure) = failure.filter(|_| is_repeated) {
         complain(format!("warning: {}", failure.message));
         complain(

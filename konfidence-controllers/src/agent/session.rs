@@ -11,7 +11,7 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::delivery::remote::is_under_way;
 use konfidence_sdk::store::{Key, ObjectStore, Query, StoreError};
-use konfidence_sdk::types::delivery::DeliveredStage;
+use konfidence_sdk::types::Stage;
 use kube::Client;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -84,7 +84,7 @@ impl Session {
 
     /// Returns the namespaces that the agent may not read on the hub.
     pub(super) fn forbidden(&self) -> Vec<String> {
-        let unwatched = self.agent.store.get().map(KubeStore::forbidden_namespaces::<DeliveredStage>);
+        let unwatched = self.agent.store.get().map(KubeStore::forbidden_namespaces::<Stage>);
         let all: BTreeSet<_> = unwatched.into_iter().flatten().chain(self.refused.iter().cloned()).collect();
         all.into_iter().collect()
     }
@@ -93,7 +93,7 @@ impl Session {
     /// hub has refused that or failed (L28).
     pub(super) async fn try_stages(&mut self) -> Vec<String> {
         let Some(store) = self.agent.store.get() else { return Vec::new() };
-        let cached = timeout(TRIAL, store.list(&Query::<DeliveredStage>::all())).await.ok().and_then(Result::ok);
+        let cached = timeout(TRIAL, store.list(&Query::<Stage>::all())).await.ok().and_then(Result::ok);
         let mut stages = BTreeMap::new();
         for stage in cached.iter().flat_map(|listed| &listed.items).filter(|stage| is_under_way(stage)) {
             stages.insert(stage.namespace().unwrap_or_default(), Key::of(&**stage));

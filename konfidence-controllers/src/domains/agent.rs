@@ -9,8 +9,9 @@ use konfidence_sdk::delivery::remote::{Keeper, Tethered};
 use konfidence_sdk::kernel::{Domain, Fact, FactState, StoreOver};
 use konfidence_sdk::policy::Readings;
 use konfidence_sdk::store::{Key, ObjectRef, ObjectStore};
+use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::cluster::Anchor;
-use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
+use konfidence_sdk::types::delivery::{DeploymentTarget, VectorDeployment};
 
 use super::{Assemble, Context, Entry, Parts};
 use crate::arguments::{namespace_name, path};
@@ -49,7 +50,7 @@ impl Context {
         let Some(Agent { cluster, stands_in, .. }) = self.agent.clone() else { return controller };
         controller.through(move |store| {
             // This starts their caches, whose watches all domains share. Otherwise each pass would read the hub.
-            drop((store.changes::<DeliveredStage>(), store.changes::<VectorDeployment>(), store.changes::<Anchor>()));
+            drop((store.changes::<Stage>(), store.changes::<VectorDeployment>(), store.changes::<Anchor>()));
             drop(store.changes::<DeploymentTarget>());
             D::Store::over(if stands_in {
                 Tethered::to_stand_in(store, &cluster)

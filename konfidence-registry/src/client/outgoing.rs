@@ -7,6 +7,7 @@ use std::str::FromStr;
 use async_trait::async_trait;
 use konfidence_sdk::outgoing::{Destination, MAX_BODY, NoResponse, Outgoing, Request, Response, TIMEOUT};
 use konfidence_sdk::registry::{HostPattern, HostPolicy, RegistryError};
+use konfidence_sdk::text::decode;
 use reqwest::Url;
 
 use super::connect::{Connections, admit, classify};
@@ -54,12 +55,12 @@ impl HttpOutgoing {
     }
 
     fn file(&self, name: &str) -> Option<String> {
-        std::fs::read_to_string(self.credentials.as_ref()?.join(name)).ok()
+        Some(decode(&std::fs::read(self.credentials.as_ref()?.join(name)).ok()?).ok()?.into_owned())
     }
 
     /// Returns the certificates of `ca.crt`, in DER.
     fn roots(&self) -> Result<Vec<Vec<u8>>, String> {
-        let blocks = pem::parse_many(self.file("ca.crt").unwrap_or_default().trim_start_matches('\u{feff}'));
+        let blocks = pem::parse_many(self.file("ca.crt").unwrap_or_default());
         let blocks = blocks.map_err(|_| "ca.crt is not a list of certificates in PEM; correct it")?;
         Ok(blocks.into_iter().filter(|block| block.tag() == "CERTIFICATE").map(pem::Pem::into_contents).collect())
     }

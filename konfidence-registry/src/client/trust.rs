@@ -21,6 +21,7 @@ static SYSTEM_ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
 pub fn tls_config(named: &[Vec<u8>], with_system_roots: bool) -> Result<ClientConfig, Error> {
     let mut roots = if with_system_roots { SYSTEM_ROOTS.clone() } else { RootCertStore::empty() };
     named.iter().try_for_each(|root| roots.add(CertificateDer::from(root.as_slice())))?;
+    #[expect(deprecated, reason = "kube uses ring too, and the other provider would add a second library in C")]
     let provider = rustls::crypto::ring::default_provider();
     let verifier = Verifier { roots, named: named.to_vec(), algorithms: provider.signature_verification_algorithms };
     let builder = ClientConfig::builder_with_provider(Arc::new(provider)).with_safe_default_protocol_versions()?;
@@ -100,6 +101,7 @@ mod tests {
             parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
             parameters.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap().der().clone()
         });
+        #[expect(deprecated, reason = "kube uses ring too, and the other provider would add a second library in C")]
         let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
         let verifier = Verifier { roots: RootCertStore::empty(), named: vec![own.to_vec()], algorithms };
         let accepts = |leaf, host: &str, seconds| {

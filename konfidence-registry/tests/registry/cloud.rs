@@ -143,6 +143,7 @@ impl axum::serve::Listener for Proxy {
 async fn run_pod(cloud: &Arc<Cloud>, identity: &str, steps: &[&str]) -> (Vec<String>, String) {
     let hosts = [ECR, BUCKET, GAR, ACR, ELSEWHERE, STS, ECR_API, ENTRA, "tokens.example"].map(str::to_owned);
     let certified = rcgen::generate_simple_self_signed(hosts).unwrap();
+    #[expect(deprecated, reason = "it takes ring, which is the only provider here")]
     let tls = rustls::ServerConfig::builder().with_no_client_auth();
     let tls = tls.with_single_cert(vec![certified.cert.der().clone()], certified.signing_key.into()).unwrap();
     let router = Router::new().fallback(answer).with_state(cloud.clone());

@@ -37,6 +37,7 @@ async fn g62_a_late_or_cut_response_is_unfinished_and_a_closed_connection_is_not
 async fn r108_tls_names_the_host_of_the_request_and_trusts_ca_crt() {
     let issued = rcgen::generate_simple_self_signed(["shop.example".to_owned()]).unwrap();
     let key = rustls::pki_types::PrivatePkcs8KeyDer::from(issued.signing_key.serialize_der());
+    #[expect(deprecated, reason = "kube uses ring too, and the other provider would add a second library in C")]
     let config = rustls::ServerConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
     let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
     let config = Arc::new(config.with_single_cert(vec![issued.cert.der().clone()], key.into()).unwrap());

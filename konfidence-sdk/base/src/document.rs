@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer};
 use crate::located;
 use crate::path::{self, Segment};
 use crate::respelling::in_standard_yaml;
+use crate::text::decode_lossy;
 
 /// What is wrong in the file, and where.
 #[derive(Debug)]
@@ -46,7 +47,7 @@ impl std::error::Error for Mistake {}
 /// Appends to a `mistake` that begins with the path of a field the line of that field, or of the nearest one above it.
 pub fn with_line(text: &str, mistake: String) -> String {
     let field = mistake.split(' ').next().unwrap_or_default().trim_matches([':', '`']);
-    let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+    let documents = located::parse(text).unwrap_or_default();
     let (mut node, mut line) = (documents.first(), None);
     for segment in path::parse(field).unwrap_or_default() {
         let found = node.and_then(|node| match &segment {
@@ -63,10 +64,9 @@ pub fn with_line(text: &str, mistake: String) -> String {
 
 /// Returns whether the file has the key `git`, also if it has a mistake elsewhere.
 pub fn is_through_git(text: &str) -> bool {
-    let text = text.trim_start_matches('\u{feff}');
     match located::parse(text) {
         Ok(documents) => documents.first().is_some_and(|document| document.get("git").is_some()),
-        Err(_) => text.lines().any(|line| line.starts_with("git:")),
+        Err(_) => decode_lossy(text.as_bytes()).lines().any(|line| line.starts_with("git:")),
     }
 }
 
@@ -107,13 +107,16 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for TopLevel<T> {
 
 /// Returns whether the file has nothing but comments and blank lines.
 pub fn is_empty(text: &str) -> bool {
-    let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-    lines.all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
+    decode_lossy(text.as_bytes())
+        .lines()
+        .map(str::trim)
+        .all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
 }
 
 /// Reads the file. The message of a mistake has its line.
 pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
-    let options = serde_saphyr::options! { legacy_octal_numbers: true, with_snippet: false };
+    let options =
+        serde_saphyr::options! { coerce_quoted_scalars: true, legacy_octal_numbers: true, with_snippet: false };
     let mut track = serde_path_to_error::Track::new();
     let parsed = serde_saphyr::with_deserializer_from_str_with_options(&in_standard_yaml(text), options, |from| {
         serde_path_to_error::Deserializer::new(from, &mut track).deserialize_map(TopLevel(PhantomData))

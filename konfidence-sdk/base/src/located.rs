@@ -44,12 +44,12 @@ pub fn parse(text: &str) -> Result<Vec<Node>, usize> {
         let line = span.start.line();
         let node = |content| Node { line, span: span.byte_range().unwrap_or_default(), content };
         let complete = match event {
-            Event::Scalar(text, style, ..) => node(Content::Scalar(text.into_owned(), style)),
-            Event::Alias(_) | Event::UnresolvedAlias(_) => node(Content::Alias),
-            Event::SequenceEnd | Event::MappingEnd => open.pop().ok_or(line)?,
-            Event::SequenceStart(..) | Event::MappingStart(..) if open.len() == MAX_DEPTH => return Err(line),
-            Event::SequenceStart(..) | Event::MappingStart(..) => {
-                open.push(node(if matches!(event, Event::MappingStart(..)) {
+            Event::Scalar { value: text, style, .. } => node(Content::Scalar(text.into_owned(), style)),
+            Event::Alias { .. } | Event::UnresolvedAlias { .. } => node(Content::Alias),
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => open.pop().ok_or(line)?,
+            Event::SequenceStart { .. } | Event::MappingStart { .. } if open.len() == MAX_DEPTH => return Err(line),
+            Event::SequenceStart { .. } | Event::MappingStart { .. } => {
+                open.push(node(if matches!(event, Event::MappingStart { .. }) {
                     Content::Map(Vec::new())
                 } else {
                     Content::List(Vec::new())

@@ -58,7 +58,7 @@ fn quote_overflows(text: Cow<'_, str>) -> Cow<'_, str> {
     };
     let mut places = Vec::new();
     for (event, span) in Parser::new_from_str(&text).map_while(Result::ok) {
-        if let Event::Scalar(scalar, ScalarStyle::Plain, ..) = event
+        if let Event::Scalar { value: scalar, style: ScalarStyle::Plain { .. }, .. } = event
             && overflows(&scalar)
         {
             places.extend(span.start.byte_offset().map(|start| start..start + scalar.len()));

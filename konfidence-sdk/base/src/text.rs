@@ -1,6 +1,24 @@
-//! Text for users: escaping for terminals, and long lists.
+//! Text from and for users: decoding their files, and escaping for terminals.
 
+use std::borrow::Cow;
 use std::fmt::{self, Write};
+
+/// Returns the text of a file as editors save it: UTF-8 with or without a byte order mark, or UTF-16 with one.
+///
+/// # Errors
+/// The number of the first line that is not valid in that encoding.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, usize> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if is_malformed {
+        return Err(text.split('\n').take_while(|line| !line.contains(char::REPLACEMENT_CHARACTER)).count() + 1);
+    }
+    Ok(text)
+}
+
+/// Returns the text of a file like [`decode`], with U+FFFD for what is not valid.
+pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
+    encoding_rs::UTF_8.decode(bytes).0
+}
 
 /// A text on one line. Line breaks and all other characters that move the cursor, start an escape sequence, change the
 /// text direction or have no glyph are shown as Rust escapes (`\n`, `\u{1b}`). The author of an object could otherwise

@@ -9,7 +9,6 @@ pub mod internal;
 
 pub mod clock;
 pub mod condition;
-mod deprecated;
 pub mod event;
 #[cfg(feature = "registry")]
 pub mod helm;

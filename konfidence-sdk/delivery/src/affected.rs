@@ -7,9 +7,8 @@ use futures::future::BoxFuture;
 use konfidence_sdk_core::internal::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from, is_of_app};
 use konfidence_sdk_core::kernel::{self, Changed, Reader, keys};
 use konfidence_sdk_core::store::{Index, Key, Namespace, Object, Query, StoreError};
-use konfidence_types::delivery::{
-    DeliveredStage, DeploymentTarget, Endpoint, EndpointSlice, GatewayRef, VectorDeployment, label,
-};
+use konfidence_types::Stage;
+use konfidence_types::delivery::{DeploymentTarget, Endpoint, EndpointSlice, GatewayRef, VectorDeployment, label};
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use kube::core::ResourceExt;
 use serde::Deserialize;
@@ -62,7 +61,7 @@ fn stage(namespace: &str, name: &str) -> Unit {
     Unit::Stage(Key::new(namespace, name))
 }
 
-pub(super) fn by_stage<'a>(_: &'a Read<'a>, changed: &'a Changed<DeliveredStage>) -> BoxFuture<'a, Found> {
+pub(super) fn by_stage<'a>(_: &'a Read<'a>, changed: &'a Changed<Stage>) -> BoxFuture<'a, Found> {
     keys([stage(changed.key.namespace(), changed.key.name())])
 }
 
@@ -77,16 +76,16 @@ pub(super) async fn by_slice(read: &Read<'_>, changed: &Changed<EndpointSlice>) 
         let mut units = Keys::from([stage(namespace, name)]);
         // In a shared namespace, the Stage is beside the object of Flux that has applied the Service.
         for landscape in changed.readable().into_iter().flat_map(|slice| applied_from(&**slice)) {
-            let exists = read.get(&Key::<DeliveredStage>::new(landscape, name)).await?.found().is_some();
+            let exists = read.get(&Key::<Stage>::new(landscape, name)).await?.found().is_some();
             units.extend(exists.then(|| stage(landscape, name)));
         }
         return Ok(units);
     }
-    let routes_to_it = |it: &DeliveredStage| {
-        let record = it.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+    let routes_to_it = |it: &Stage| {
+        let record = it.active();
         record.is_some_and(|record| record.rules.iter().any(|rule| Some(&rule.service) == label(label::SERVICE_NAME)))
     };
-    let stages = read.list(&Query::<DeliveredStage>::within(namespace)).await?.items;
+    let stages = read.list(&Query::<Stage>::within(namespace)).await?.items;
     Ok(stages.iter().filter(|it| routes_to_it(it)).map(|it| stage(namespace, &it.name_any())).collect())
 }
 
@@ -183,7 +182,7 @@ async fn users_of(read: &Read<'_>, gateway: &Key<Gateway>) -> Found {
 }
 
 async fn stages_in(read: &Read<'_>, namespace: &str) -> Found {
-    let stages = read.list(&Query::<DeliveredStage>::within(namespace)).await?;
+    let stages = read.list(&Query::<Stage>::within(namespace)).await?;
     Ok(stages.items.iter().map(|it| stage(namespace, &it.name_any())).collect())
 }
 

@@ -7,9 +7,9 @@ use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::{Index, Key, Namespace, ObjectRef, Query, StoreError};
 use konfidence_types::cluster::CLUSTER;
-use konfidence_types::delivery::{DeliveredStage, annotation};
+use konfidence_types::delivery::annotation;
 use konfidence_types::gateway::HttpRoute;
-use konfidence_types::label;
+use konfidence_types::{Stage, label};
 use kube::core::ResourceExt;
 use serde::Deserialize;
 
@@ -19,9 +19,8 @@ use super::{DeliveryStore, hosts, route};
 type Read<'a> = Reader<'a, dyn DeliveryStore>;
 
 /// Stages by the host names that they have or ask for.
-pub(super) const STAGES_BY_HOST: Index<DeliveredStage> =
-    Index::new("host", |stage| DeliveredStage::deserialize(stage).map(|it| claims(&it)).unwrap_or_default())
-        .typed(claims);
+pub(super) const STAGES_BY_HOST: Index<Stage> =
+    Index::new("host", |stage| Stage::deserialize(stage).map(|it| claims(&it)).unwrap_or_default()).typed(claims);
 
 pub(super) const ROUTES_BY_HOST: Index<HttpRoute> =
     Index::<HttpRoute>::new("host", |route| Vec::deserialize(&route["spec"]["hostnames"]).unwrap_or_default())
@@ -33,7 +32,7 @@ pub(super) const NAMESPACES_BY_PARENT: Index<Namespace> = Index::<Namespace>::ne
 })
 .typed(|namespace| namespace.labels().get(label::PARENT).cloned().into_iter().collect());
 
-fn claims(stage: &DeliveredStage) -> Vec<String> {
+fn claims(stage: &Stage) -> Vec<String> {
     let mut claims = hosts::asked_by(stage).unwrap_or_default();
     claims.extend_from_slice(hosts::recorded(stage));
     claims.sort();
@@ -66,7 +65,7 @@ async fn allowance(read: &Read<'_>, namespace: &str) -> Result<(String, String),
     Ok((project.to_owned(), allowed.unwrap_or_default()))
 }
 
-async fn claim(read: &Read<'_>, own: &Key<DeliveredStage>, host: &str) -> Result<Option<Claim>, StoreError> {
+async fn claim(read: &Read<'_>, own: &Key<Stage>, host: &str) -> Result<Option<Claim>, StoreError> {
     let mut stages = read.list(&Query::all().by(STAGES_BY_HOST, host)).await?.items;
     // Their hosts are on the Gateways of other clusters.
     stages.retain(|stage| !stage.has(&CLUSTER));

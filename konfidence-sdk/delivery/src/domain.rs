@@ -11,8 +11,8 @@ use konfidence_sdk_core::kernel::{
 };
 use konfidence_sdk_core::store::{Key, Namespace, Object, StoreError};
 use konfidence_types::delivery::{
-    ArtifactDeployment, DeliveredStage, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation,
-    VectorDeployment, VectorMigration,
+    ArtifactDeployment, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,
+    VectorMigration,
 };
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use konfidence_types::{Stage, label};
@@ -23,7 +23,7 @@ use super::{Action, Check, Delivery, MANAGER, Memory, Snapshot, affected, claims
 domain_store! {
     /// The kinds that this domain reads and writes.
     pub trait DeliveryStore:
-        DeliveredStage, Namespace, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget,
+        Stage, Namespace, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget,
         HttpRoute, Gateway, GatewayClass, Service, EndpointSlice, ArtifactDeployment, VectorMigration
 }
 
@@ -103,10 +103,7 @@ impl Domain for Delivery {
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Delivery>;
         kinds.kind(
-            Row::<DeliveredStage>::watched(affected::by_stage)
-                .indexed([claims::STAGES_BY_HOST])
-                .verbs([Get])
-                .writing_status(),
+            Row::<Stage>::watched(affected::by_stage).indexed([claims::STAGES_BY_HOST]).verbs([Get]).writing_status(),
         );
         let namespace = Row::<Namespace>::watched(|read, it| Box::pin(affected::by_namespace(read, it)));
         // A listener may select namespaces by any label.

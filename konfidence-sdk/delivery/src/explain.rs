@@ -4,8 +4,8 @@ use konfidence_sdk_core::kernel::FactState::{self, Active, Blocked, Done, Failed
 use konfidence_sdk_core::kernel::{Explain, Fact, Facts, Plan, Task};
 use konfidence_sdk_core::store::{Key, Listed, ObjectRef};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
-use konfidence_types::delivery::{ActivationReason, DeliveredStage, DeploymentTarget, TargetReason, VectorDeployment};
-use konfidence_types::{Conditions, ServingReason, StageReason};
+use konfidence_types::delivery::{ActivationReason, DeploymentTarget, TargetReason, VectorDeployment};
+use konfidence_types::{Conditions, ServingReason, Stage, StageReason};
 use kube::core::ResourceExt;
 
 use super::decide::{Kept, Rules, judge_target};
@@ -71,7 +71,7 @@ impl Explain for Delivery {
     }
 }
 
-fn wanted(stage: &DeliveredStage) -> Fact {
+fn wanted(stage: &Stage) -> Fact {
     let vector = &*stage.spec.vector;
     if vector.is_empty() {
         return Fact::new("wanted", Note, "wanted: no vector");

@@ -1,7 +1,8 @@
 //! Host names as text: those that a Stage asks for, and the patterns that admit them (R100, R101).
 
 use konfidence_sdk_core::condition::cut;
-use konfidence_types::delivery::{DeliveredStage, annotation};
+use konfidence_types::Stage;
+use konfidence_types::delivery::annotation;
 use kube::ResourceExt;
 
 /// Maximum number of host names of a stage, which is that of an HTTPRoute.
@@ -13,7 +14,7 @@ fn words(list: &str) -> impl Iterator<Item = String> {
 }
 
 /// Returns the host names that `stage` asks for, or what is wrong with them and the remedy.
-pub(crate) fn asked_by(stage: &DeliveredStage) -> Result<Vec<String>, String> {
+pub(crate) fn asked_by(stage: &Stage) -> Result<Vec<String>, String> {
     let Some(list) = stage.annotations().get(annotation::HOSTS) else { return Ok(Vec::new()) };
     let mut hosts = Vec::new();
     for host in words(list) {
@@ -59,7 +60,7 @@ pub(crate) fn is_among(host: &str, patterns: &str) -> bool {
 }
 
 /// Returns the host names in the active record of `stage`.
-pub(crate) fn recorded(stage: &DeliveredStage) -> &[String] {
-    let record = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+pub(crate) fn recorded(stage: &Stage) -> &[String] {
+    let record = stage.active();
     record.map_or(&[], |record| &record.hosts)
 }

@@ -8,9 +8,10 @@ use konfidence_sdk_core::internal::stages::{application_target, git_target, targ
 use konfidence_sdk_core::internal::{VECTOR_ID_HASH, split_vector_id};
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
 use konfidence_sdk_core::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
+use konfidence_types::Stage;
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{
-    DeliveredStage, DeploymentTarget, EndpointSlice, GatewayRef, Service, VectorDeployment, VectorMigration, label,
+    DeploymentTarget, EndpointSlice, GatewayRef, Service, VectorDeployment, VectorMigration, label,
 };
 use konfidence_types::extension::DRAIN_PERIOD;
 use konfidence_types::gateway::{Gateway, GatewayClass};
@@ -54,7 +55,7 @@ pub enum Check {
 
 pub(super) async fn load(read: &Read<'_>, settings: Settings, unit: &Unit) -> Result<Snapshot, StoreError> {
     Ok(Snapshot(match unit {
-        Unit::Stage(key) => match read.get(&Key::<DeliveredStage>::new(key.namespace(), key.name())).await?.present() {
+        Unit::Stage(key) => match read.get(&Key::<Stage>::new(key.namespace(), key.name())).await?.present() {
             Some(stage) if stage.has(&CLUSTER) => Subject::Remote(stage.clone()),
             Some(stage) => match stage_view(read, settings, stage.clone()).await {
                 Ok(view) => Subject::Stage(Box::new(view)),
@@ -76,14 +77,14 @@ pub(super) async fn load(read: &Read<'_>, settings: Settings, unit: &Unit) -> Re
 }
 
 /// Lets a user who may read a Stage, but not all that a decision reads, still see what the controller has reported.
-fn withheld(read: &Read<'_>, stage: &Arc<DeliveredStage>, error: StoreError) -> Result<Subject, StoreError> {
+fn withheld(read: &Read<'_>, stage: &Arc<Stage>, error: StoreError) -> Result<Subject, StoreError> {
     match error {
         StoreError::Forbidden { message, .. } if read.is_dry_run() => Ok(Subject::Withheld(stage.clone(), message)),
         error => Err(error),
     }
 }
 
-async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredStage>) -> Result<StageView, StoreError> {
+async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<Stage>) -> Result<StageView, StoreError> {
     let key = Key::of(&*stage);
     let (namespace, name) = (key.namespace(), key.name());
     let mut view = StageView {
@@ -171,10 +172,7 @@ fn shared_namespace(view: &StageView, current: Option<&String>) -> Option<String
 }
 
 /// Returns the objects whose names are vector ids of `stage`, whoever owns them.
-async fn children<K: Object>(
-    read: &Read<'_>,
-    stage: &Key<DeliveredStage>,
-) -> Result<BTreeMap<String, Seen<K>>, StoreError>
+async fn children<K: Object>(read: &Read<'_>, stage: &Key<Stage>) -> Result<BTreeMap<String, Seen<K>>, StoreError>
 where
     dyn DeliveryStore: ObjectStore<K>,
 {
@@ -183,11 +181,7 @@ where
     Ok(listed.items.into_iter().map(|it| (it.name_any(), Seen::Found(it))).chain(unreadable).collect())
 }
 
-async fn gateway_view(
-    read: &Read<'_>,
-    reference: &GatewayRef,
-    stage: &Key<DeliveredStage>,
-) -> Result<GatewayView, StoreError> {
+async fn gateway_view(read: &Read<'_>, reference: &GatewayRef, stage: &Key<Stage>) -> Result<GatewayView, StoreError> {
     let read = read.optional();
     let gateway = read.get(&Key::<Gateway>::new(&reference.namespace, &reference.name)).await?;
     let class = match gateway.found() {

@@ -8,13 +8,12 @@ use konfidence_sdk_core::kernel::{Seen, controller_of, is_controlled_by};
 use konfidence_sdk_core::store::{Listed, Namespace, Object, ObjectRef};
 use konfidence_types::delivery::condition_type::{IMPACT, VECTOR_DEPLOYED};
 use konfidence_types::delivery::{
-    ActiveVector, ArtifactDeployment, DeliveredStage, DeliveredStageStatus, DeploymentTarget, EndpointSlice,
-    GatewayRef, Service, StageVersion, StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment,
-    VectorDeploymentSpec, VectorMigration,
+    ActiveVector, ArtifactDeployment, DeploymentTarget, EndpointSlice, GatewayRef, Service, StageVersion,
+    StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment, VectorDeploymentSpec, VectorMigration,
 };
 use konfidence_types::deployer::DeployerReason;
 use konfidence_types::gateway::{Gateway, HttpRoute};
-use konfidence_types::{Condition, Conditions, condition_type, label};
+use konfidence_types::{Condition, Conditions, Stage, StageStatus, condition_type, label};
 use kube::core::ResourceExt;
 
 use super::reports::is_stop;
@@ -30,9 +29,9 @@ pub(super) enum Subject {
     Nothing,
     Stage(Box<StageView>),
     /// Only in an explanation: the Stage, and the refusal of another read that a decision needs.
-    Withheld(Arc<DeliveredStage>, String),
+    Withheld(Arc<Stage>, String),
     /// A Stage for which the agent of another cluster acts (L2).
-    Remote(Arc<DeliveredStage>),
+    Remote(Arc<Stage>),
     /// A VectorDeployment in assisted mode, and its Services once they are listed.
     Results(Arc<VectorDeployment>, Listed<Service>),
     Targets(Listed<DeploymentTarget>),
@@ -42,7 +41,7 @@ pub(super) enum Subject {
 #[derive(Debug)]
 pub(super) struct StageView {
     pub(super) settings: Settings,
-    pub(super) stage: Arc<DeliveredStage>,
+    pub(super) stage: Arc<Stage>,
     pub(super) namespace: Seen<Namespace>,
     /// The other namespace in which its application runs, as its deployer has published it (D206).
     pub(super) shared_namespace: Option<String>,
@@ -217,7 +216,7 @@ impl StageView {
         wanted_generation_of(&self.stage)
     }
 
-    pub(super) fn status(&self) -> Option<&DeliveredStageStatus> {
+    pub(super) fn status(&self) -> Option<&StageStatus> {
         self.stage.status.as_ref()
     }
 
@@ -300,8 +299,8 @@ impl StageView {
     }
 }
 
-pub(super) fn wanted_generation_of(stage: &DeliveredStage) -> i64 {
-    let record = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+pub(super) fn wanted_generation_of(stage: &Stage) -> i64 {
+    let record = stage.active();
     wanted_generation(stage, &stage.spec.vector, record.map(|it| (&*it.vector, it.stage_generation)))
 }
 

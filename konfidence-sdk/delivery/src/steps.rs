@@ -7,7 +7,8 @@ use konfidence_sdk_core::condition::Moves;
 use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK};
 use konfidence_sdk_core::kernel::{self, Guard, NoteStyle, OnFailure, WriteId};
 use konfidence_sdk_core::store::{Key, Object, Version};
-use konfidence_types::delivery::{ActivationPhase, DeliveredStage, VectorDeployment, annotation};
+use konfidence_types::Stage;
+use konfidence_types::delivery::{ActivationPhase, VectorDeployment, annotation};
 use konfidence_types::gateway::HttpRoute;
 use serde_json::{Value, json};
 
@@ -157,10 +158,10 @@ pub(super) fn stamp(time: Timestamp) -> String {
 }
 
 /// Returns the guard of R17: the Stage still has all that decides which route and children it wants.
-pub(super) fn confirm_stage(stage: &DeliveredStage) -> Step {
-    fn decisive(stage: Option<&DeliveredStage>) -> Value {
+pub(super) fn confirm_stage(stage: &Stage) -> Step {
+    fn decisive(stage: Option<&Stage>) -> Value {
         ablate!(TrustsCachedStage => return Value::Null);
-        let Some(DeliveredStage { metadata, status, .. }) = stage else { return Value::Null };
+        let Some(Stage { metadata, status, .. }) = stage else { return Value::Null };
         let (active, refused) = status.as_ref().map_or((&None, &None), |status| (&status.active, &status.refused));
         let marks =
             [MARK.name(), ALLOWANCE.name(), ABORTED.name()].map(|name| metadata.annotations.as_ref()?.get(name));

@@ -13,8 +13,8 @@ use konfidence_sdk_core::kernel::{
     keys,
 };
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::{Landscape, VectorPromotion, VectorTemplate};
+use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
+use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};
 
 use crate::exchange::{Answer, Exchange};
 use crate::fault::Fault;
@@ -29,7 +29,7 @@ use crate::{GitReleases, Snapshot, decide, polls};
 
 domain_store! {
     /// The kinds that this domain reads and writes.
-    pub trait GitStore: DeliveredStage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
+    pub trait GitStore: Stage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
         Strict<VectorTemplate>, Application, HelmRelease, Kustomization, Deployment, StatefulSet
 }
 
@@ -69,9 +69,9 @@ pub enum Action {
 #[non_exhaustive]
 pub enum Effect {
     /// Requests to the repository.
-    Exchange(Key<DeliveredStage>, Box<Exchange>),
+    Exchange(Key<Stage>, Box<Exchange>),
     /// The read of a vector.
-    ReadVector(Key<DeliveredStage>, ReadVector),
+    ReadVector(Key<Stage>, ReadVector),
     /// A request to Argo CD or Flux in another cluster.
     Nudge(Box<Nudge>),
     /// The poll for the apps of a namespace that are at rest.
@@ -112,7 +112,7 @@ impl Domain for GitReleases {
     const TIME_BEFORE_READS: bool = false;
 
     type Store = dyn GitStore;
-    type Key = Key<DeliveredStage>;
+    type Key = Key<Stage>;
     type Snapshot = Snapshot;
     type Action = Action;
     type Check = NoCheck;
@@ -200,7 +200,7 @@ impl Domain for GitReleases {
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
-        let stage = KindUse::<DeliveredStage, Self>::watched(|read, it| Box::pin(stages_of(read, it.key.clone())));
+        let stage = KindUse::<Stage, Self>::watched(|read, it| Box::pin(stages_of(read, it.key.clone())));
         kinds.kind(stage.verbs([Get, Patch]));
         let target = KindUse::<DeploymentTarget, Self>::watched(|read, it| {
             Box::pin(stages_of(read, Key::new(it.key.namespace(), it.key.name())))
@@ -224,18 +224,12 @@ impl Domain for GitReleases {
 }
 
 /// Returns the app of this name, or else the Stages of a namespace that has one target for all.
-async fn stages_of(read: &Read<'_>, key: Key<DeliveredStage>) -> Result<Keys<GitReleases>, StoreError> {
+async fn stages_of(read: &Read<'_>, key: Key<Stage>) -> Result<Keys<GitReleases>, StoreError> {
     let namespace = key.namespace();
     if read.get(&Key::<DeploymentTarget>::new(namespace, key.name())).await?.found().is_some_and(|it| is_of_app(it))
         || git_target(&read.list(&Query::within(namespace)).await?).is_none_or(is_of_app)
     {
         return Ok([key].into());
     }
-    Ok(read
-        .list(&Query::<DeliveredStage>::within(namespace))
-        .await?
-        .items
-        .iter()
-        .map(|stage| Key::of(&**stage))
-        .collect())
+    Ok(read.list(&Query::<Stage>::within(namespace)).await?.items.iter().map(|stage| Key::of(&**stage)).collect())
 }

@@ -37,7 +37,7 @@ use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::NoEvents;
 use konfidence_sdk_core::kernel::{Background, Reconciler};
 use konfidence_sdk_core::store::Key;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 
 mod access;
 mod all_pull_requests;
@@ -96,7 +96,7 @@ pub struct GitReleases {
     settings: Settings,
     vectors: Option<VectorSource>,
     cluster: Arc<OnceLock<Arc<dyn ClusterStore>>>,
-    background: Background<Key<DeliveredStage>>,
+    background: Background<Key<Stage>>,
     clusters: Option<Arc<dyn Clusters>>,
     grants: Arc<grants::SharedGrants>,
     polls: Arc<polls::Polls>,

@@ -15,7 +15,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use jiff::Timestamp;
 use konfidence_sdk_core::kernel::{Background, Job, Plan, Step};
 use konfidence_sdk_core::store::{Key, StoreError};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GitTarget;
 
 use crate::grants::Grants;
@@ -27,7 +28,7 @@ use crate::{Action, Effect, Git, GitReleases, HistoryRequest, HistoryStart, Remo
 /// The name in the key of a namespace's poll. No Stage can have it.
 const NAME: &str = "(poll)";
 
-type StageKey = Key<DeliveredStage>;
+type StageKey = Key<Stage>;
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
@@ -55,7 +56,7 @@ struct Rest {
     files: Option<Vec<String>>,
 }
 
-fn version_of(stage: &DeliveredStage, target: &DeploymentTarget) -> u64 {
+fn version_of(stage: &Stage, target: &DeploymentTarget) -> u64 {
     let mut hasher = DefaultHasher::new();
     [&stage.metadata.resource_version, &target.metadata.resource_version].hash(&mut hasher);
     hasher.finish()

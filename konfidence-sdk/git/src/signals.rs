@@ -3,7 +3,8 @@
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 pub use konfidence_sdk_core::internal::marks::outages::Cause as OutageCause;
 use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
 
 use crate::record::{Aborted, Record};
 
@@ -20,7 +21,7 @@ pub struct Signals {
 
 impl Signals {
     /// Returns those of `stage`. They follow from its annotations alone.
-    pub fn of(stage: &DeliveredStage) -> Self {
+    pub fn of(stage: &Stage) -> Self {
         let ledger = Ledger::of(stage);
         Self {
             awaits_return: ledger.proposes_revert || !ledger.leftovers.is_empty() || Rollback::waiting(stage).is_some(),

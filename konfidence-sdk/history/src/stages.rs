@@ -17,12 +17,11 @@ use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::internal::versions::{committed_changes, title};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
+use konfidence_types::delivery::ActiveVector;
 use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
 use konfidence_types::git::COMMIT;
 use konfidence_types::history::{ChangeByHand, Release, StageHistorySpec};
-use konfidence_types::{
-    ActiveRecord, Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type,
-};
+use konfidence_types::{Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 
 use super::Unit;
@@ -166,13 +165,18 @@ impl StageFacts {
         condition(&self.stage.status.as_ref()?.conditions, type_)
     }
 
-    fn active(&self) -> Option<&ActiveRecord> {
-        self.stage.status.as_ref()?.active.as_ref()
+    fn active(&self) -> Option<&ActiveVector> {
+        self.stage.active()
+    }
+
+    /// Returns whether the Stage has served a vector, also if the record of that is damaged.
+    fn has_record(&self) -> bool {
+        self.stage.status.as_ref().is_some_and(|status| status.active.is_some())
     }
 
     /// Returns whether the domain `delivery` reports the traffic of the Stage.
     fn is_delivered(&self) -> bool {
-        self.active().is_some() || self.reported(condition_type::SERVING).is_some()
+        self.has_record() || self.reported(condition_type::SERVING).is_some()
     }
 
     /// Notes what the journal and the record say, also about releases that have been replaced.
@@ -183,8 +187,8 @@ impl StageFacts {
             self.stage.metadata.uid.as_ref() == Some(&it.stage_uid)
                 && (it.generation, &it.vector) == (active.stage_generation, &active.vector)
         });
-        if let Some(served) = served.filter(|it| !it.aborted) {
-            served.served_at.get_or_insert(Time(to_the_second(active.activated_at.0)));
+        if let Some((served, since)) = served.filter(|it| !it.aborted).zip(active.since()) {
+            served.served_at.get_or_insert(Time(to_the_second(since)));
         }
     }
 
@@ -264,10 +268,7 @@ impl StageFacts {
                     "no promotion that still exists has written it, so its author is unknown, and its time is when it was noticed"
                 }
                 Some(_)
-                    if number < generation
-                        && self.active().is_some()
-                        && release.served_at.is_none()
-                        && !release.aborted =>
+                    if number < generation && self.has_record() && release.served_at.is_none() && !release.aborted =>
                 {
                     "it was recorded after it had been replaced, so its result may be missing"
                 }

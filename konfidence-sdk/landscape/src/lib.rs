@@ -56,7 +56,6 @@ use konfidence_types::Landscape;
 
 mod affected;
 mod decide;
-mod deprecated;
 mod explain;
 #[cfg(any(test, feature = "mock"))]
 mod overlay;
@@ -72,8 +71,6 @@ pub use overlay::LandscapeOverlay;
 pub use proof::MANAGER;
 pub use snapshot::{LandscapeSnapshot, LandscapeView, Rival};
 pub use steps::LandscapeAction;
-
-pub use deprecated::*;
 
 domain_store! {
     /// The kinds that this domain reads and writes.

@@ -50,10 +50,9 @@ impl Address {
     pub(super) fn of(receiver: Receiver, secret: Option<&Secret>) -> Result<Self, &'static str> {
         let secret = secret.ok_or("does not exist; create it with the key url")?;
         let text = |key: &str| {
-            let stored = secret.data.as_ref().and_then(|data| std::str::from_utf8(&data.get(key)?.0).ok());
-            stored
-                .or_else(|| Some(secret.string_data.as_ref()?.get(key)?))
-                .map(|text| text.trim_start_matches('\u{feff}').trim())
+            let stored = secret.data.as_ref().and_then(|data| Some(&*data.get(key)?.0));
+            let bytes = stored.or_else(|| Some(secret.string_data.as_ref()?.get(key)?.as_bytes()))?;
+            Some(konfidence_sdk_core::text::decode(bytes).ok()?.trim().to_owned())
         };
         let url = text("url").filter(|url| !url.is_empty()).ok_or("has no key url; add the URL of the receiver")?;
         let has_scheme =
@@ -68,7 +67,7 @@ impl Address {
                 "needs the key signingSecret: whsec_ and 24 to 64 bytes in base64, as from `echo whsec_$(openssl rand -base64 32)`",
             );
         }
-        Ok(Self { receiver, url: url.into(), signer })
+        Ok(Self { receiver, url, signer })
     }
 
     pub(super) fn request(&self, project: &str, message: &Message, console: Option<&str>, now: Timestamp) -> Request {

@@ -336,7 +336,7 @@ impl Notices {
     /// Announces a return that has failed, and an active vector that fails beside a candidate (D97, D98).
     fn of_application(&mut self, name: &str, stage: &Stage) {
         let Some(status) = stage.status.as_ref().filter(|_| has_application(stage)) else { return };
-        let active = status.active.as_ref().map_or("", |active| &active.vector);
+        let active = status.active().map_or("", |active| &active.vector);
         let down = format!("{} fails in {name} during a rollout", version(active));
         let failures = [
             (failed_return(&status.conditions), format!("The automatic rollback has failed in {name}")),

@@ -43,8 +43,6 @@
 pub mod argocd;
 #[cfg(any(test, feature = "worlds"))]
 mod audit;
-#[cfg(any(test, feature = "worlds"))]
-mod deprecated;
 #[doc(hidden)]
 pub mod internal;
 #[cfg(any(test, feature = "worlds"))]
@@ -62,7 +60,5 @@ pub mod upgrade;
 #[cfg(any(test, feature = "worlds"))]
 #[doc(hidden)]
 pub use audit::Audit;
-#[cfg(any(test, feature = "worlds"))]
-pub use deprecated::*;
 #[cfg(any(test, feature = "worlds"))]
 pub use kernel::*;

@@ -112,8 +112,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     pub async fn retry(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
         let entry = self.entry(request.is_dry_run);
         let (promotions, key) = (entry.promotions(), entry.reviewed(promotion, request).await?);
-        let retrying = promotions.retry_as(&key, &request.author.name, Some(&request.comment), &*request.is_unchanged);
-        Ok(Box::pin(retrying).await?)
+        Ok(Box::pin(promotions.retry(&key, request.asked())).await?)
     }
 
     /// Rolls a Stage back by creating a promotion of an earlier vector.
@@ -165,15 +164,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let (policies, stage) =
             (self.entry(request.is_dry_run).policies(), StageName::new(&self.name, landscape, stage));
         let (vector, user) = (request.reviewed.as_deref(), &request.author.name);
-        Ok(match &request.accepted {
-            Some(hash) => Box::pin(policies.retry_accepting(&stage, vector, hash, user)).await?,
-            None => Box::pin(policies.retry_rollout(&stage, vector, user)).await?,
-        })
+        Ok(Box::pin(policies.retry_rollout(&stage, vector, request.accepted.as_deref(), user)).await?)
     }
 }
 
 /// Returns `reviewed`, or the promotion's vector if that has this version. The write still compares the whole.
-pub(super) fn whole<'a>(promotion: Option<&'a VectorPromotion>, reviewed: Option<&'a str>) -> Option<&'a str> {
+fn whole<'a>(promotion: Option<&'a VectorPromotion>, reviewed: Option<&'a str>) -> Option<&'a str> {
     let has_version = |vector: &&str| split_vector(vector).map(|(_, version)| version) == reviewed;
     promotion.map(|it| &*it.spec.vector).filter(has_version).filter(|_| reviewed.is_some_and(is_version)).or(reviewed)
 }
@@ -261,8 +257,7 @@ impl<'a> Entry<'a> {
         // A whole vector is promoted also by a user who may not read the rest of the project.
         let vector =
             if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
-        let Request { author, comment, is_unchanged, .. } = request;
-        Ok(promotions.promote_as(&key, &vector, &author.name, Some(comment), &**is_unchanged).await?)
+        Ok(promotions.promote(&key, &vector, request.asked()).await?)
     }
 
     async fn roll_back(

@@ -199,17 +199,6 @@ impl ProjectError {
             Self::Push(error) => (error.class(), "PushFailed"),
         }
     }
-
-    /// Returns the cause itself, as the lower operations always have.
-    #[cfg(feature = "policy")]
-    pub(super) fn into_cause(self) -> Box<dyn Classified> {
-        match self {
-            Self::Store(error) => error.into(),
-            Self::Promotion(refusal) => refusal.into(),
-            Self::Policy(refusal) => refusal.into(),
-            other => other.into(),
-        }
-    }
 }
 
 impl Classified for ProjectError {

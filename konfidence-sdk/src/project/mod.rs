@@ -43,9 +43,8 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::internal::stages::namespace_of;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorActivation};
+use konfidence_types::delivery::{DeploymentTarget, VectorActivation};
 use konfidence_types::policy::{GateRecord, Job, StagePolicy};
-use konfidence_types::pushes::PushedTemplate;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 pub use builder::ProjectBuilder;
@@ -53,8 +52,6 @@ pub use error::ProjectError;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
 pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
 pub use releases::Endorsed;
-#[cfg(feature = "policy")]
-pub use releases::Releases;
 pub use request::Request;
 #[cfg(all(feature = "application", feature = "git"))]
 pub use schema::file_schema;
@@ -62,7 +59,7 @@ pub use schema::file_schema;
 use crate::clock::{Clock, SystemClock};
 use crate::event::{EventSink, NoEvents};
 use crate::kernel::{Reader, domain_store};
-use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, Patch, StoreError};
+use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, Patch, StoreError, Strict};
 
 domain_store! {
     /// A store for all Kubernetes resource kinds that the operations of a [`Project`] read and write.
@@ -70,7 +67,7 @@ domain_store! {
     /// `MemoryStore` and `KubeStore` both implement this trait.
     pub trait ReleaseStore:
         Namespace, Landscape, VectorTemplate, Stage, VectorPromotion, VectorPromotionConfig, StagePolicy, GateRecord,
-        VectorActivation, Job, ConfigMap, PushedTemplate, DeliveredStage, DeploymentTarget
+        VectorActivation, Job, ConfigMap, Strict<VectorTemplate>, DeploymentTarget
 }
 
 #[cfg(feature = "mock")]
@@ -103,8 +100,7 @@ konfidence_sdk_core::overlay! {
         activations: VectorActivation,
         jobs: Job,
         config_maps: ConfigMap,
-        pushed_templates: PushedTemplate,
-        delivered_stages: DeliveredStage,
+        pushed_templates: Strict<VectorTemplate>,
         targets: DeploymentTarget,
     }
 }

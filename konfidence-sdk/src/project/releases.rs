@@ -6,7 +6,7 @@ use konfidence_types::policy::Author;
 use konfidence_types::{TargetRef, VectorPromotion};
 #[cfg(feature = "policy")]
 use {
-    crate::policy::{GateState, MAX_OVERRIDE, Policies, StageName},
+    crate::policy::{GateState, MAX_OVERRIDE, OverrideFor, Policies, StageName},
     konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_FROM,
     konfidence_sdk_core::internal::marks::{GATED, Marked},
     kube::ResourceExt,
@@ -14,16 +14,12 @@ use {
 
 use super::ProjectError;
 use crate::kernel::{Classified, Reconciler, RefusalClass};
-use crate::promotion::{Phase, Promotions, Refusal, RequestedRollback, RollbackRequest};
+use crate::promotion::{Asked, Phase, Promotions, Refusal, RequestedRollback, RollbackRequest};
 use crate::store::Key;
 
-/// Lower-level approve and rollback operations that handle both the promotion and its Stage's gates.
-///
-/// Unlike [`Project`](super::Project), this type runs no safety checks. For example, it does not refuse an approval
-/// that would undo a hotfix.
+/// The writes of an approval and of a rollback, which concern both the promotion and its Stage's gates.
 #[derive(Clone, Copy)]
-#[cfg_attr(not(feature = "policy"), allow(unreachable_pub, reason = "it is public with policies"))]
-pub struct Releases<'a> {
+pub(super) struct Releases<'a> {
     pub(super) promotions: &'a Reconciler<Promotions>,
     #[cfg(feature = "policy")]
     pub(super) policies: &'a Reconciler<Policies>,
@@ -79,7 +75,7 @@ impl Releases<'_> {
         comment: &str,
     ) -> Result<Endorsed, ProjectError> {
         let (promotion, refusal) =
-            match self.promotions.approve_with_comment(key, reviewed, &author.name, comment).await {
+            match self.promotions.approve(key, Asked::by(&author.name).comment(comment).reviewed(reviewed)).await {
                 Ok(promotion) => (promotion, None),
                 Err(refusal @ (Refusal::AlreadyApproved { .. } | Refusal::ApprovalNotRequired { .. })) => {
                     let stored = self.promotions.store().get_live(key).await?;
@@ -107,7 +103,7 @@ impl Releases<'_> {
         reason: &str,
     ) -> Result<Endorsed, ProjectError> {
         let RequestedRollback { promotion: created, warnings, .. } =
-            self.promotions.request_rollback(project, target, request, &author.name, reason).await?;
+            self.promotions.roll_back(project, target, request, &author.name, reason).await?;
         // A repeated request through git may find a promotion that has started, and that waits for a gate which has closed since.
         let has_started = Phase::of_promotion(&created).was_started();
         let promotion = if has_started {
@@ -127,72 +123,9 @@ impl Releases<'_> {
 }
 
 #[cfg(feature = "policy")]
-impl<'a> Releases<'a> {
+impl Releases<'_> {
     /// How long the overrides of a rollback last. They also cover its deployment.
     const OVERRIDE: konfidence_types::GoDuration = konfidence_types::GoDuration::from_secs(3600);
-
-    /// Creates the operations from the reconcilers for promotions and for policies. Both reconcilers must use the same
-    /// store.
-    pub fn new(promotions: &'a Reconciler<Promotions>, policies: &'a Reconciler<Policies>) -> Self {
-        Self { promotions, policies }
-    }
-
-    /// Approves the promotion `key` if it needs approval, and adds the vote of `author` if a gate counts votes.
-    ///
-    /// If `reviewed` is given, the promotion must be for that vector. Unlike
-    /// [`Project::approve`](super::Project::approve), this method does not check whether the promotion would undo a
-    /// hotfix.
-    ///
-    /// # Errors
-    ///
-    /// Fails if neither an approval nor a vote can be recorded. The error explains why the vote was refused or, if no
-    /// gate counts votes, why the approval was refused.
-    pub async fn approve(
-        self,
-        key: &Key<VectorPromotion>,
-        reviewed: Option<&str>,
-        author: &Author,
-        comment: &str,
-    ) -> Result<Endorsed, Box<dyn Classified>> {
-        self.endorse(key, reviewed, author, comment).await.map_err(ProjectError::into_cause)
-    }
-
-    /// Rolls `stage` back by creating a promotion of an earlier vector.
-    ///
-    /// The method also approves that promotion and overrides its closed gates, as far as `author` has permission to. If
-    /// `from` is given, the Stage must currently be set to that vector.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`Reconciler::roll_back`]. A missing permission to approve or override is not an
-    /// error: the result then shows what the promotion still waits for.
-    pub async fn roll_back(
-        self,
-        stage: &StageName,
-        from: Option<&str>,
-        author: &Author,
-        reason: &str,
-    ) -> Result<Endorsed, Box<dyn Classified>> {
-        let mut request = RollbackRequest::default();
-        request.from = from.map(str::to_owned);
-        self.roll_back_to(stage, &request, author, reason).await
-    }
-
-    /// Rolls `stage` back like [`roll_back`](Self::roll_back), but lets `request` choose the vector to return to.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`Reconciler::roll_back_to`].
-    pub async fn roll_back_to(
-        self,
-        stage: &StageName,
-        request: &RollbackRequest,
-        author: &Author,
-        reason: &str,
-    ) -> Result<Endorsed, Box<dyn Classified>> {
-        let target = TargetRef::stage(&stage.landscape, &stage.name);
-        self.go_back(&stage.project, &target, request, author, reason).await.map_err(ProjectError::into_cause)
-    }
 
     /// Votes for a promotion with gates. `refusal` is that of its approval.
     async fn vote(
@@ -230,7 +163,11 @@ impl<'a> Releases<'a> {
             if gates.is_empty() {
                 break;
             }
-            match self.policies.override_gates(&stage, Some(&promotion), &gates, duration, author, reason).await {
+            match self
+                .policies
+                .override_gates(&stage, OverrideFor::Promotion(&promotion), &gates, duration, author, reason)
+                .await
+            {
                 Ok(_) => overridden = gates,
                 Err(refusal) if is_denial(&refusal) => {}
                 Err(refusal) => return Err(refusal.into()),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use konfidence_types::policy::Author;
 
-use crate::promotion::Snapshot;
+use crate::promotion::{Asked, Snapshot};
 
 /// The user who requests an operation on a [`Project`](super::Project), and options such as a comment or a dry run.
 ///
@@ -33,6 +33,10 @@ impl Request {
     /// `system:serviceaccount:shop:bot`.
     pub fn by(user: impl Into<String>) -> Self {
         Author::new(user, Vec::new()).into()
+    }
+
+    pub(super) fn asked(&self) -> Asked<'_> {
+        Asked::by(&self.author.name).comment(&self.comment).only_if(&*self.is_unchanged)
     }
 
     /// Sets the groups that the user belongs to. Gates that only count votes from certain groups check this list.

@@ -14,7 +14,7 @@ use konfidence_sdk::store::{
     Fault, FaultyStore, Key, MemoryStore, Namespace, Object, ObjectStore, Patch, Precondition, StaleStore, Version,
 };
 use konfidence_sdk::types::Stage;
-use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
+use konfidence_sdk::types::delivery::{DeploymentTarget, VectorDeployment};
 use serde_json::{Value, json};
 
 use crate::host::{FILE, Host, URL};
@@ -103,7 +103,7 @@ impl World {
         if let Some(lags) = self.lags.get() {
             let revision = self.store.engine().revision();
             let cache = StaleStore::new(self.store.clone());
-            cache.move_to::<DeliveredStage>(revision.saturating_sub(lags[0]));
+            cache.move_to::<Stage>(revision.saturating_sub(lags[0]));
             cache.move_to::<DeploymentTarget>(revision.saturating_sub(lags[1]));
             cache.move_to::<VectorDeployment>(revision.saturating_sub(lags[2]));
             let store = FaultyStore::new(cache, revision);

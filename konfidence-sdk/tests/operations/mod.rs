@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod approving;
-mod deprecated;
 mod explaining;
 mod fixture;
 mod holding;

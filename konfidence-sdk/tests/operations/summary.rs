@@ -1,5 +1,6 @@
 //! The summary of a flow, and the operations that depend on what a user saw of it.
 
+use konfidence_sdk::promotion::Asked;
 use konfidence_sdk::promotion::{FlowState, FlowSummary, Inbox, Refusal, Snapshot, load};
 use konfidence_sdk::sim::internal::fixture::InterceptedStore;
 use konfidence_sdk::store::Verb;
@@ -74,14 +75,15 @@ async fn w21_the_precondition_is_checked_before_each_attempt() {
         std::thread::spawn(first).join().unwrap().unwrap();
     });
     let is_unchanged = |flow: &Snapshot| flow.highest_sequence() == 1;
-    let second = fixture.over(racing).promote_if(&config(FLOW), "menu:0", "anna", &is_unchanged).await;
+    let second = fixture.over(racing).promote(&config(FLOW), "menu:0", Asked::by("anna").only_if(&is_unchanged)).await;
     assert!(matches!(second, Err(Refusal::Changed { .. })), "{second:?}");
     assert_eq!(fixture.promotions().await, ["dev-to-test-1", "dev-to-test-2"]);
 
     fixture.reject("dev-to-test-1", "anna", "").await.unwrap();
-    let retried = fixture.client().retry_if(&promotion_key("dev-to-test-1"), "anna", &is_unchanged).await;
+    let retried =
+        fixture.client().retry(&promotion_key("dev-to-test-1"), Asked::by("anna").only_if(&is_unchanged)).await;
     assert!(matches!(retried, Err(Refusal::Changed { .. })), "{retried:?}");
-    let released = fixture.client().release_if(&config(FLOW), "anna", &is_unchanged).await;
+    let released = fixture.client().release(&config(FLOW), Asked::by("anna").only_if(&is_unchanged)).await;
     assert!(matches!(released, Err(Refusal::Changed { .. })), "{released:?}");
 }
 
@@ -89,7 +91,7 @@ async fn w21_the_precondition_is_checked_before_each_attempt() {
 async fn w115_a_comment_is_appended_to_the_approval() {
     let fixture = Fixture::gated().await;
     let key = promotion_key("dev-to-test-1");
-    let approved = fixture.client().approve_with_comment(&key, None, "anna", "tasted it").await.unwrap();
+    let approved = fixture.client().approve(&key, Asked::by("anna").comment("tasted it")).await.unwrap();
     let approved = condition(&approved.status.as_ref().unwrap().conditions, "Approved").unwrap();
     assert_eq!(approved.message, "vector menu:1 is approved by anna: tasted it");
 }

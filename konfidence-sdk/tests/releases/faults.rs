@@ -2,6 +2,7 @@
 
 use konfidence_sdk::delivery::{self, Delivery};
 use konfidence_sdk::policy::{self, Policies};
+use konfidence_sdk::promotion::{Asked, RollbackRequest};
 use konfidence_sdk::store::{Object, StaleStore};
 use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::Random;
@@ -78,18 +79,16 @@ fn random_world(seed: u64) {
                 _ = block_on(world.promotions.roll_back(
                     "bakery",
                     &world.newest().spec.target,
-                    None,
+                    &RollbackRequest::default(),
                     "olga",
                     "it burns",
                 ));
             }
             5 => {
-                _ = block_on(world.promotions.promote_as(
+                _ = block_on(world.promotions.promote(
                     &world.key("prod"),
                     &active(&world),
-                    "anna",
-                    Some(""),
-                    &|_| true,
+                    Asked::by("anna").comment(""),
                 ));
             }
             6..10 => _ = world.proceed(),

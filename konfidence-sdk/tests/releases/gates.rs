@@ -48,7 +48,7 @@ fn g11_g21_an_emergency_stop_holds_a_manual_promotion_and_leaves_nothing_behind(
             .unwrap_err(),
         "an incident",
     );
-    block_on(world.policies.unfreeze("bakery", &all)).unwrap();
+    block_on(world.policies.unfreeze("bakery", &all, "olga")).unwrap();
     assert_eq!((world.state(), world.all::<StagePolicy>(), world.gates().policies), ((1, 1, 100), vec![], vec![]));
 }
 

@@ -1,22 +1,9 @@
 //! Choosing the vector of a rollback and of an override.
 
-use konfidence_sdk::project::{Endorsed, Releases};
-use konfidence_sdk::promotion::RollbackRequest;
+use konfidence_sdk::policy::OverrideFor;
 use konfidence_types::GoDuration;
 
 use super::world::*;
-
-impl World {
-    /// Rolls prod back as the command does.
-    pub(super) fn roll_back_to(&mut self, to: Option<&str>) -> Result<Endorsed, String> {
-        let mut request = RollbackRequest::default();
-        request.to = to.map(str::to_owned);
-        let releases = Releases::new(&self.promotions, &self.policies);
-        let result = block_on(releases.roll_back_to(&prod(), &request, &user("olga"), "it burns"));
-        self.wait(1);
-        result.map_err(|refusal| refusal.to_string())
-    }
-}
 
 #[test]
 fn d102_a_rollback_to_a_version_skips_gates_steps_and_later_vectors() {
@@ -53,7 +40,14 @@ fn d104_an_override_is_not_mistaken_for_the_vector_that_waits() {
     let warning = |world: &World| block_on(world.policies.override_warning(&prod())).unwrap();
     let skip_steps = |world: &World, meant: &str| {
         let (gates, hour) = (["steps".into()], GoDuration::from_secs(3600));
-        block_on(world.policies.override_gates_for(&prod(), meant, &gates, hour, &user("olga"), "a hotfix"))
+        block_on(world.policies.override_gates(
+            &prod(),
+            OverrideFor::Stage(Some(meant)),
+            &gates,
+            hour,
+            &user("olga"),
+            "a hotfix",
+        ))
     };
     world.publish("prod", 2);
     assert_eq!(warning(&world), None);

@@ -5,6 +5,9 @@ use std::sync::{Arc, Mutex};
 
 pub(super) use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk::application::Applications;
+use konfidence_sdk::policy::OverrideFor;
+use konfidence_sdk::promotion::Asked;
 use konfidence_types::cluster::Anchor;
 use konfidence_types::delivery::{EndpointSlice, Service, VectorDeployment};
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
@@ -18,14 +21,14 @@ use konfidence_sdk::application::LiveObjects;
 use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::delivery::remote::{Contacts, Keeper, Tethered, stand_in};
 use konfidence_sdk::delivery::{Delivery, Settings};
-use konfidence_sdk::deployer::{InPlace, VectorSource};
+use konfidence_sdk::deployer::VectorSource;
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::history::Histories;
 use konfidence_sdk::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
 use konfidence_sdk::notification::Notifications;
 use konfidence_sdk::outgoing::{NoResponse, Outgoing, Request, Response};
 use konfidence_sdk::policy::{Checks, Policies, Readings, Refusal, RolloutState, StageGates, StageName};
-use konfidence_sdk::project::{Endorsed, Project, Releases};
+use konfidence_sdk::project::{self, Endorsed, Project};
 use konfidence_sdk::promotion::Promotions;
 pub(super) use konfidence_sdk::sim::internal::fixture::NamedObjects;
 use konfidence_sdk::sim::internal::fixture::{condition_of, describe, pass_time};
@@ -181,7 +184,7 @@ impl World {
     }
 
     pub(super) fn restart(&mut self) {
-        let applications = self.live.clone().into_iter().fold(InPlace::default(), InPlace::with_live_objects);
+        let applications = self.live.clone().into_iter().fold(Applications::default(), Applications::with_live_objects);
         let applications = self.vectors.clone().map(|it| applications.with_vectors(it));
         if self.stands_in {
             self.exchange_hub(stand_in(&serde_json::from_value(self.get::<Anchor>("stage.prod")).unwrap()));
@@ -353,7 +356,7 @@ impl World {
     }
 
     pub(super) fn promote(&mut self, version: u32, by: &str, reason: &str) {
-        block_on(self.promotions.promote_as(&self.key("prod"), &vector(version), by, Some(reason), &|_| true)).unwrap();
+        block_on(self.promotions.promote(&self.key("prod"), &vector(version), Asked::by(by).comment(reason))).unwrap();
         self.wait(1);
     }
 
@@ -362,33 +365,33 @@ impl World {
         serde_json::from_value(all.max_by_key(|it| it["spec"]["sequence"].as_i64()).unwrap()).unwrap()
     }
 
+    fn project(&self) -> Project<MemoryStore> {
+        Project::open(self.store.clone(), "bakery").with_clock(Arc::new(self.clock.clone()))
+    }
+
     pub(super) fn approve(&mut self, by: &str) -> Result<Endorsed, String> {
-        let result = block_on(Releases::new(&self.promotions, &self.policies).approve(
-            &Key::of(&self.newest()),
-            None,
-            &user(by),
-            "",
-        ));
+        let result = block_on(self.project().approve(&self.newest().metadata.name.unwrap(), &user(by).into()));
         self.wait(1);
         result.map_err(|refusal| refusal.to_string())
     }
 
     pub(super) fn roll_back(&mut self) -> Endorsed {
-        let result = block_on(Releases::new(&self.promotions, &self.policies).roll_back(
-            &prod(),
-            None,
-            &user("olga"),
-            "it burns",
-        ));
+        self.roll_back_to(None).unwrap()
+    }
+
+    /// Rolls prod back as the command does.
+    pub(super) fn roll_back_to(&mut self, to: Option<&str>) -> Result<Endorsed, String> {
+        let result =
+            block_on(self.project().roll_back("eu", "prod", to, &project::Request::by("olga").comment("it burns")));
         self.wait(1);
-        result.unwrap()
+        result.map_err(|refusal| refusal.to_string())
     }
 
     /// Overrides a gate of the newest promotion for an hour.
     pub(super) fn overrule(&mut self, gate: &str) {
         block_on(self.policies.override_gates(
             &prod(),
-            Some(&self.newest()),
+            OverrideFor::Promotion(&self.newest()),
             &[gate.into()],
             GoDuration::from_secs(3600),
             &user("olga:on-call"),
@@ -408,7 +411,7 @@ impl World {
     }
 
     pub(super) fn lift(&mut self, policy: &str) {
-        block_on(self.policies.lift_as(&self.key(policy), "olga")).unwrap();
+        block_on(self.policies.lift(&self.key(policy), "olga")).unwrap();
         self.wait(1);
     }
 
@@ -425,7 +428,7 @@ impl World {
     }
 
     pub(super) fn retry(&self) -> Result<(), Refusal> {
-        block_on(self.policies.retry_rollout(&prod(), None, "anna")).map(drop)
+        block_on(self.policies.retry_rollout(&prod(), None, None, "anna")).map(drop)
     }
 
     pub(super) fn gates(&self) -> StageGates {

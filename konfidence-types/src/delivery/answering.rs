@@ -1,8 +1,7 @@
 //! The vectors that answer the requests of a Stage, which for a pushed application need not be the active one (D96).
 
 use super::condition_type::{ANSWERING, IN_PLACE};
-use crate::condition_type::SERVING;
-use crate::{Condition, ServingReason, Stage, condition};
+use crate::{Condition, Stage, condition};
 
 /// Returns the vectors of the condition `Answering`, if there is one. References to a registry need no escapes in JSON.
 #[doc(hidden)]
@@ -22,13 +21,6 @@ impl Stage {
         if condition(&status.conditions, IN_PLACE).is_none() {
             return Vec::new();
         }
-        let mut vectors = Vec::from_iter(status.active.as_ref().map(|active| active.vector.as_str()));
-        // An older agent lists nothing, and reports only that two vectors serve.
-        let serving = condition(&status.conditions, SERVING);
-        let is_updating = serving.is_some_and(|it| it.reason == ServingReason::Updating.as_str());
-        if is_updating && !vectors.contains(&self.spec.vector.as_str()) {
-            vectors.insert(0, &self.spec.vector);
-        }
-        vectors
+        Vec::from_iter(self.active().map(|active| active.vector.as_str()))
     }
 }

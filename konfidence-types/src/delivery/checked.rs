@@ -8,7 +8,7 @@ use serde_json::Value;
 ///
 /// Reading it never fails, so one damaged field does not make its whole object unreadable.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Checked<T>(Result<T, Box<Unusable>>);
+pub struct Checked<T>(Result<Box<T>, Box<Unusable>>);
 
 /// A stored value that this version must not act on.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,13 +27,13 @@ impl<T> Checked<T> {
     /// # Errors
     /// Why the value cannot be used.
     pub fn get(&self) -> Result<&T, &Unusable> {
-        self.0.as_ref().map_err(|unusable| &**unusable)
+        self.0.as_deref().map_err(|unusable| &**unusable)
     }
 }
 
 impl<T> From<T> for Checked<T> {
     fn from(value: T) -> Self {
-        Self(Ok(value))
+        Self(Ok(Box::new(value)))
     }
 }
 

@@ -44,9 +44,7 @@ pub use reason::{
     ActivationPhase, ActivationReason, AnsweringReason, CheckingReason, DeliveryEvent, DeploymentReason, ReleaseStep,
     ReturnReason, TargetReason,
 };
-pub use record::{
-    ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, KeptVector, MAX_RULES,
-};
+pub use record::{ActiveVector, GatewayRef, KeptVector, MAX_RULES};
 #[doc(hidden)]
 pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServicePort, ServiceSpec};
 pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
@@ -56,7 +54,7 @@ pub use target::{
     SplitKind, TargetGatewayRef, TargetIngress,
 };
 
-conditions!(DeliveredStage, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget);
+conditions!(crate::Stage, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget);
 
 /// Returns the entries of the [catalogue](crate::catalogue) that delivery adds.
 pub(crate) fn kinds() -> Vec<Kind> {

@@ -1,14 +1,12 @@
-//! The active record of a Stage, and the Stage as delivery reads it.
+//! The active record of a Stage.
 
 use std::fmt;
 
-use kube::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Checked, RouteOptions};
-use crate::cluster::AgentNotes;
-use crate::{Condition, RefusedActivation, RouteRule, VectorDeploymentRef, schema};
+use super::RouteOptions;
+use crate::{RouteRule, schema};
 
 /// Maximum number of rules of a route, and so of exposed results: the limit of an HTTPRoute (R35).
 pub const MAX_RULES: usize = 16;
@@ -61,6 +59,13 @@ pub struct ActiveVector {
     /// The namespace of the Services that the rules name. Absent: that of the Stage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub application_namespace: Option<String>,
+}
+
+impl ActiveVector {
+    /// Returns when the vector became active, or `None` if that is no valid time.
+    pub fn since(&self) -> Option<jiff::Timestamp> {
+        self.activated_at.parse().ok()
+    }
 }
 
 /// A vector that still runs, and the rules that would give it the traffic back.
@@ -125,44 +130,4 @@ impl fmt::Display for GatewayRef {
         write!(f, "{}/{}", self.namespace, self.name)?;
         self.section_name.iter().try_for_each(|listener| write!(f, " (listener {listener})"))
     }
-}
-
-/// The `spec` of a [`DeliveredStage`].
-#[derive(CustomResource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[kube(group = "konfidence.cloud", version = "v1alpha1", kind = "Stage", root = "DeliveredStage", namespaced)]
-#[kube(status = "DeliveredStageStatus", schema = "disabled", derive = "PartialEq")]
-#[kube(doc = "A Stage with its whole active record. A record that cannot be understood is never taken for none.")]
-#[serde(default)]
-#[non_exhaustive]
-pub struct DeliveredStageSpec {
-    /// The desired vector. Empty: none yet.
-    pub vector: String,
-}
-
-/// The `status` of a [`DeliveredStage`]: the fields of [`StageStatus`](crate::StageStatus), with the whole record.
-#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
-pub struct DeliveredStageStatus {
-    /// `metadata.generation` that `Ready` was computed for.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub observed_generation: Option<i64>,
-    /// `Ready` and `Serving`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub conditions: Vec<Condition>,
-    /// The VectorDeployment of the current generation.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub latest_vector_deployment_ref: Option<VectorDeploymentRef>,
-    /// The vectors activated last, newest first, at most ten.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub vector_history: Vec<String>,
-    /// The active record.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub active: Option<Checked<ActiveVector>>,
-    /// The activation that was refused last.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub refused: Option<RefusedActivation>,
-    /// What the agent of its cluster notes.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub agent: Option<AgentNotes>,
 }

@@ -21,8 +21,7 @@ pub const GROUP: &str = "gateway.networking.k8s.io";
 #[derive(CustomResource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[kube(group = "gateway.networking.k8s.io", version = "v1", kind = "Gateway", plural = "gateways", namespaced)]
 #[kube(schema = "disabled", derive = "PartialEq", doc = "A proxy that routes attach to. The cluster's admin owns it.")]
-// The derive takes no attribute of serde directly. `from` is safe, because it changes only how an object is read.
-#[kube(attr = "cfg_attr(true, serde(from = \"StoredGateway\"))")]
+#[kube(status = "GatewayStatus")]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct GatewaySpec {
@@ -30,29 +29,21 @@ pub struct GatewaySpec {
     pub gateway_class_name: String,
     /// The ports on which it accepts requests.
     pub listeners: Vec<Listener>,
-    /// The condition `Programmed` of the Gateway's status. It is kept here because the struct [`Gateway`] cannot grow.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub programmed: Option<Reported>,
 }
 
-#[derive(Deserialize)]
-struct StoredGateway {
-    #[serde(default)]
-    metadata: kube::core::ObjectMeta,
-    spec: GatewaySpec,
-    status: Option<GatewayStatus>,
+/// What the implementation reports about a Gateway.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct GatewayStatus {
+    /// Its conditions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conditions: Option<Vec<Reported>>,
 }
 
-#[derive(Deserialize)]
-struct GatewayStatus {
-    conditions: Option<Vec<Reported>>,
-}
-
-impl From<StoredGateway> for Gateway {
-    fn from(StoredGateway { metadata, mut spec, status }: StoredGateway) -> Self {
-        let mut conditions = status.and_then(|status| status.conditions).into_iter().flatten();
-        spec.programmed = conditions.find(|condition| condition.type_ == "Programmed").or(spec.programmed);
-        Self { metadata, spec }
+impl Gateway {
+    /// Returns its condition `Programmed`.
+    pub fn programmed(&self) -> Option<&Reported> {
+        self.status.as_ref()?.conditions.as_ref()?.iter().find(|condition| condition.type_ == "Programmed")
     }
 }
 

@@ -60,7 +60,7 @@ const READY_MADE: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.
 const COMMANDS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kubectl"];
 
 /// The remedy for a test that needs the pinned release.
-pub const TO_GET_PINNED: &str = "run `cargo xtask apiserver build`, which needs Go 1.26";
+pub const TO_GET_PINNED: &str = "run `cargo xtask apiserver build`, which needs Go 1.27";
 
 /// Returns whether a Go toolchain is installed.
 pub fn has_go() -> bool {
@@ -161,7 +161,7 @@ pub(crate) fn go_build(module: &Path, package: &str, flags: &[&str], binary: &Pa
         .envs([("GOGC", "400"), ("GOMEMLIMIT", "3GiB")])
         .output()
         .map_err(|error| {
-            Error::Build(format!("`go` does not run: {error}; install a Go toolchain of 1.26 or newer"))
+            Error::Build(format!("`go` does not run: {error}; install a Go toolchain of 1.27 or newer"))
         })?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);

@@ -35,7 +35,7 @@ impl Link {
     pub fn cut(&self, is_cut: bool) {
         _ = self
             .changes
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |it| (it % 2 != usize::from(is_cut)).then_some(it + 1));
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, |it| (it % 2 != usize::from(is_cut)).then_some(it + 1));
     }
 }
 

@@ -131,5 +131,5 @@ impl Blobs {
 
 /// Returns the hash of `content` in hexadecimal.
 pub(crate) fn sha256(content: &[u8]) -> String {
-    <[u8; 32]>::from(Sha256::digest(content)).map(|byte| format!("{byte:02x}")).concat()
+    hex::encode(Sha256::digest(content))
 }

@@ -1,12 +1,13 @@
 //! The promise of compatibility: what programs could rely on in the last release is still there.
 //!
 //! Each interface is described as a set of lines, one for each thing that a program may rely on. `tests/released/promised`
-//! has the lines of the last release, and the check fails if the work tree lacks one. A limit is a line too, such as
-//! "has exactly the fields a, b", so an addition that breaks programs is a missing line like any removal.
+//! has the lines of the last release, and the check fails if the work tree lacks one that the changelog does not name. A
+//! limit is a line too, such as "requires: a, b", so an addition that breaks programs is a missing line like any removal.
+//!
+//! The Rust API has no such lines. The crate `tests/documented` guards it.
 
+mod examples;
 mod help;
-mod paths;
-mod rust;
 mod schema;
 mod session;
 
@@ -15,9 +16,8 @@ use std::fs;
 use std::path::Path;
 
 pub(crate) use help::PROGRAMS;
-pub(crate) use rust::Libraries;
 
-use crate::{TaskError, TaskResult, api, files, program};
+use crate::{TaskError, TaskResult, files, program};
 
 /// What programs may rely on in one interface.
 type Promises = BTreeSet<String>;
@@ -30,47 +30,22 @@ const RECORDED_REGISTRY_PORT: u16 = 15050;
 /// Stands between a subject and the list of what programs have to supply. That list may get shorter.
 const REQUIRES: &str = " requires: ";
 
-/// Runs all checks. With `build`, first builds the programs and the documentation that they read.
+/// Begins a line of the changelog, below an upgrade step, that names a promise which this step ends.
+const GIVEN_UP: &str = "<!-- no longer: ";
+
+/// Runs all checks. With `build`, first builds the programs that they read.
 pub(crate) fn run(root: &Path, build: bool) -> TaskResult {
     if build {
-        prepare(root)?;
+        program::succeed(program::build(root).args(PROGRAMS.map(|name| format!("--bin={name}"))))?;
     }
-    let failures = [check_schemas(root), check_rust(root), check_programs(root)].into_iter().filter_map(Result::err);
+    let failures = [check_schemas(root), check_programs(root)].into_iter().filter_map(Result::err);
     files::report(&failures.map(|failure| failure.to_string()).collect::<Vec<_>>())
 }
 
-fn prepare(root: &Path) -> TaskResult {
-    program::succeed(&mut api::document(root)?)?;
-    program::succeed(program::build(root).args(PROGRAMS.map(|name| format!("--bin={name}"))))
-}
-
-/// Checks the fields of the custom resources, the chart's values and the crates' features.
+/// Checks the fields of the custom resources and the chart's values.
 pub(crate) fn check_schemas(root: &Path) -> TaskResult {
     compare(root, "kinds", &schema::kinds(root)?)?;
-    compare(root, "chart", &schema::chart(root)?)?;
-    compare(root, "features", &rust::features(root)?)
-}
-
-/// Checks the libraries, from the output of [`api::document`].
-pub(crate) fn check_rust(root: &Path) -> TaskResult {
-    let Some(libraries) = rust::Libraries::read(root)? else { return Ok(()) };
-    // A released item may have got a path that is now preferred.
-    let rename = |lines: Promises| lines.iter().filter_map(|line| libraries.paths.rewrite(line)).collect::<Promises>();
-    let (promised, exceptions) = (rename(promised(root, "rust")?), rename(exceptions(root)?));
-    let present = rust::with_weaker(libraries.promises()?);
-    judge("rust", &(&promised - &exceptions), &present)?;
-    let remedy = format!("make it #[non_exhaustive], or add this line with the reason to {RELEASED}/exceptions.txt");
-    let new = &(&present - &promised) - &exceptions;
-    let closed = new.iter().filter(|line| is_exhaustive_type(line));
-    files::report(
-        &closed.map(|line| format!("a new public type could never grow; {remedy}:\n  {line}")).collect::<Vec<_>>(),
-    )
-}
-
-/// Returns whether a promise fixes the members of a struct or an enum. A variant has the name of its enum in its path.
-fn is_exhaustive_type(line: &str) -> bool {
-    let path = line.split_once(" has exactly the ").map(|(path, _)| path).or(line.strip_suffix(" has no fields"));
-    path.is_some_and(|path| path.split("::").filter(|name| name.starts_with(char::is_uppercase)).count() == 1)
+    compare(root, "chart", &schema::chart(root)?)
 }
 
 /// Checks the commands and flags, `-o json` and the metrics of the programs that are built.
@@ -85,7 +60,7 @@ pub(crate) fn check_programs(root: &Path) -> TaskResult {
     judge("output", &owed, &session::Session::play(root, 0)?.output(&owed)?)
 }
 
-/// Records the work tree as the release `name`: its promises, its chart, and the data that it wrote.
+/// Records the work tree as the release `name`: its promises, its examples, its chart, and the data that it wrote.
 pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
     let released = root.join(RELEASED);
     let data = released.join("data").join(name);
@@ -93,15 +68,12 @@ pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
         return Err(TaskError::new(format!("{name} is recorded already; name the next version")));
     }
     run(root, build)?;
-    let libraries = rust::Libraries::read(root)?.ok_or_else(|| TaskError::new("a release needs Rust 1.95"))?;
     let session = session::Session::play(root, RECORDED_REGISTRY_PORT)?;
     let owed_output = owed(root, "output")?;
     let output = session.output(&owed_output)?;
     // Otherwise a promise that this session has missed would be dropped.
     judge("output", &owed_output, &output)?;
     let interfaces = [
-        ("rust", libraries.promises()?),
-        ("features", rust::features(root)?),
         ("kinds", schema::kinds(root)?),
         ("chart", schema::chart(root)?),
         ("commands", help::commands()?),
@@ -117,7 +89,10 @@ pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
         text.extend(promises.iter().flat_map(|line| [line, "\n"]));
         files::write(&released.join(format!("promised/{interface}.txt")), &text)?;
     }
-    println!("release {name} is recorded in {RELEASED}; empty the list in {RELEASED}/exceptions.txt, and commit");
+    examples::freeze(root)?;
+    println!(
+        "release {name} is recorded; bring tests/documented/tests/manual.rs up to date with the manual, and commit"
+    );
     Ok(())
 }
 
@@ -133,7 +108,7 @@ fn judge(interface: &str, owed: &Promises, present: &Promises) -> TaskResult {
     }
     Err(TaskError::new(format!(
         "{RELEASED}/promised/{interface}.txt: this was released and no longer holds:\n  {}\n\
-         Restore it, a moved Rust item with `pub use`. If no program can notice, see {RELEASED}/exceptions.txt",
+         Restore it. If users gain by the change, write its upgrade step into CHANGELOG.md, with `{GIVEN_UP}LINE -->`",
         broken.join("\n  ")
     )))
 }
@@ -159,20 +134,17 @@ fn requires<T: Into<String>>(subject: &str, names: impl IntoIterator<Item = T>) 
 }
 
 fn owed(root: &Path, interface: &str) -> TaskResult<Promises> {
-    Ok(&promised(root, interface)? - &exceptions(root)?)
+    let file = root.join(RELEASED).join(format!("promised/{interface}.txt"));
+    let text = files::read(&file)?;
+    let release = text.split('`').nth(1).and_then(|command| command.rsplit(' ').next()).unwrap_or_default();
+    let promised = text.lines().filter(|line| !line.starts_with("# ")).map(str::to_owned).collect::<Promises>();
+    Ok(&promised - &given_up(&files::read(&root.join("CHANGELOG.md"))?, release))
 }
 
-fn promised(root: &Path, interface: &str) -> TaskResult<Promises> {
-    lines(&root.join(RELEASED).join(format!("promised/{interface}.txt")))
-}
-
-fn exceptions(root: &Path) -> TaskResult<Promises> {
-    lines(&root.join(RELEASED).join("exceptions.txt"))
-}
-
-fn lines(file: &Path) -> TaskResult<Promises> {
-    let text = files::read(file)?;
-    Ok(text.lines().filter(|line| !line.is_empty() && !line.starts_with("# ")).map(str::to_owned).collect())
+/// Returns the promises that the steps of the changelog have ended since `release`.
+fn given_up(changelog: &str, release: &str) -> Promises {
+    let since = changelog.lines().take_while(|line| line.split(' ').take(2).ne(["##", release]));
+    since.filter_map(|line| Some(line.strip_prefix(GIVEN_UP)?.strip_suffix(" -->")?.to_owned())).collect()
 }
 
 #[cfg(test)]
@@ -180,10 +152,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn structs_and_enums_are_exhaustive_types_and_variants_are_not() {
-        let lines =
-            ["a::Oven has exactly the fields b", "a::Heat has exactly the variants Low", "a::Heat::Low has no fields"];
-        assert_eq!(lines.map(is_exhaustive_type), [true, true, false]);
+    fn only_a_step_since_the_release_excuses_a_line() {
+        let changelog = "# Changelog\n\n## Unreleased\n\nUse `--heat`.\n<!-- no longer: bake --hot -->\n\n\
+                         ## 0.1.1\n\n<!-- no longer: bake --cold -->\n";
+        assert_eq!(given_up(changelog, "0.1.1"), ["bake --hot".to_owned()].into());
     }
 
     #[test]

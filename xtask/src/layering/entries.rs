@@ -7,9 +7,9 @@ use crate::{TaskResult, pattern};
 
 /// Matches a call of an operation below that entry.
 const LOWER: &str = concat!(
-    r"\b(Operations|Releases|Turn)::new\(|\bpushes(\(\))?\s*\.(publish|rolled_back|needs_approval)\(",
+    r"\bTurn::new\(|\bpushes(\(\))?\s*\.(publish|rolled_back|needs_approval)\(",
     r"|\bpromotions(\(\))?\s*\.(approve|promote|reject|retry|roll_back)\(|\bpolicies(\(\))?\s*\.abort\(",
-    r"|\.(approve_(vector|with_comment)|accept_findings|promote_(as|if)|roll_back_to|retry_(as|if|rollout|accepting)|check_hotfixes|(note|promote)_hotfix)\(",
+    r"|\.(accept_findings|retry_rollout|(note|promote)_hotfix)\(",
 );
 
 /// Matches a write through a store or through `kube::Api`.
@@ -41,7 +41,7 @@ mod tests {
     #[test]
     fn lower_operations_are_found_and_entries_are_not() {
         for (code, is_lower) in [
-            ("Releases::new(a, b).approve(", true),
+            ("Turn::new(", true),
             ("cluster.promotions()\n    .approve(", true),
             ("pushes.publish(", true),
             ("policies.retry_rollout(", true),

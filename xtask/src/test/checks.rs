@@ -5,7 +5,9 @@ use std::process::Command;
 
 use super::report::Report;
 use super::{guards, layout};
-use crate::{TaskResult, api, book, compat, crds, layering, manifests, openapi, packages, program, rbac, statements};
+use crate::{
+    TaskResult, book, compat, crds, layering, manifests, openapi, packages, program, rbac, statements, workspace,
+};
 
 /// Runs the checks that only read files, and so need no build of the product.
 pub(super) fn of_files(root: &Path, report: &Report) -> TaskResult {
@@ -51,15 +53,25 @@ pub(super) fn with_the_compiler(root: &Path, report: &Report, niceness: u8) -> T
     // These have no examples, and nothing else in CI needs their build.
     doctests.args(["bench", "differential", "exhaustive"].map(|name| format!("--exclude={name}")));
     report.command("doctests", &mut nice(niceness, &doctests));
-    let mut rustdoc = api::document(root)?;
+    let mut rustdoc = rustdoc(root)?;
     if clippy(root, report, niceness)? {
         reuse_clippys_work(&mut rustdoc);
     }
-    if report.command("rustdoc", &mut nice(niceness, &rustdoc)) {
-        report.step("listing of the public API", || api::list(root, true));
-        report.step("compatibility of libraries", || compat::check_rust(root));
-    }
+    report.command("rustdoc", &mut nice(niceness, &rustdoc));
     Ok(())
+}
+
+/// Returns the command that documents the workspace, with warnings denied.
+fn rustdoc(root: &Path) -> TaskResult<Command> {
+    // The example lets it share the dependencies that clippy has checked, and then all targets have to be named.
+    let mut doc = program::cargo(root, &["doc", "--workspace", "--no-deps", "--all-features", "--example=launcher"]);
+    for package in &workspace::packages(root)? {
+        // A program with the name of its library would overwrite that one's pages.
+        let own = package.targets("bin").filter(|bin| package.targets("lib").all(|lib| lib != bin.replace('-', "_")));
+        doc.args(own.map(|bin| format!("--bin={bin}")));
+    }
+    doc.arg("--lib").env("RUSTDOCFLAGS", "--deny warnings");
+    Ok(doc)
 }
 
 /// Lints the whole workspace, and returns whether clippy is installed.

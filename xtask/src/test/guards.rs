@@ -105,6 +105,7 @@ const GUARDS: &[Row] = {
         ("tests/bench", &[Benchmarks]),
         ("tests/browser", &[Console]),
         ("tests/differential", &[Apiserver]),
+        ("tests/documented", &[]),
         ("tests/e2e", &[Servers]),
         ("tests/e2e/tests/faults", &[Crashes, Faults]),
         ("tests/edits", &[Simulations, Sequences]),

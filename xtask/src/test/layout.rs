@@ -13,6 +13,8 @@ pub(super) fn check(root: &Path) -> TaskResult {
     for folder in packages.iter().map(workspace::Package::folder) {
         sources.extend(layering::read_sources(folder)?.into_iter().map(|(path, text)| (folder.join(path), text)));
     }
+    // Of a release's examples, only what the manual shows has to compile.
+    sources.retain(|path, _| !path.starts_with(root.join("tests/documented/examples")));
     let mut faults = Vec::new();
     for file in uncompiled(&sources, targets.iter().map(|it| it.target.src_path.clone())) {
         let remedy = "declare its module, or remove `test = false` from its target";

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use konfidence_sdk::text::decode_lossy;
 use konfidence_sdk::types::GoDuration;
 use openidconnect::IssuerUrl;
 use openidconnect::url::Url;
@@ -82,8 +83,8 @@ impl OidcFlags {
 
     pub(super) fn secret(&self) -> Result<Option<String>, String> {
         let Some(file) = &self.secret_file else { return Ok(None) };
-        let text = fs::read_to_string(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-        Ok(Some(text.trim_start_matches('\u{feff}').trim().to_owned()))
+        let bytes = fs::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+        Ok(Some(decode_lossy(&bytes).trim().to_owned()))
     }
 
     /// Returns the name and the groups that kube-apiserver would take from `claims`.

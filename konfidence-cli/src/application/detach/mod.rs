@@ -10,8 +10,8 @@ use futures::future::try_join_all;
 use konfidence_sdk::application::detach::{Installation, Step, Write};
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Query};
-use konfidence_types::delivery::{APPLICATION_TYPE, DeliveredStage, DeploymentTarget};
-use konfidence_types::{GoDuration, Landscape};
+use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
+use konfidence_types::{GoDuration, Landscape, Stage};
 use serde_json::json;
 
 use super::change::Content;
@@ -72,7 +72,7 @@ struct Place {
     hub: Cluster,
     /// The cluster in which it runs, unless that is the hub's.
     remote: Option<Cluster>,
-    key: Key<DeliveredStage>,
+    key: Key<Stage>,
     /// The name of its DeploymentTarget.
     target: Option<String>,
 }

@@ -65,7 +65,8 @@ fn read_file(path: &Path) -> Result<Vec<u8>, String> {
 
 /// Reads the files that `.helmignore` leaves.
 fn read_folder(folder: &Path) -> Result<Folder, String> {
-    let rules = fs::read_to_string(folder.join(".helmignore")).unwrap_or_default();
+    let rules = fs::read(folder.join(".helmignore")).unwrap_or_default();
+    let rules = konfidence_sdk::text::decode_lossy(&rules);
     let relative =
         |entry: &DirEntry| entry.path().strip_prefix(folder).unwrap_or(entry.path()).to_string_lossy().into_owned();
     let is_left_out = |entry: &DirEntry| {
@@ -84,7 +85,7 @@ fn read_folder(folder: &Path) -> Result<Folder, String> {
 
 /// Applies the rules of a `.helmignore`. As for Helm, a negated rule ignores all that it does not match.
 fn is_ignored(rules: &str, path: &str, is_folder: bool) -> bool {
-    let lines = rules.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let lines = rules.lines().map(str::trim);
     lines.filter(|line| !line.is_empty() && !line.starts_with('#')).any(|rule| {
         let (is_negated, rule) = rule.strip_prefix('!').map_or((false, rule), |rest| (true, rest));
         let (needs_folder, rule) = rule.strip_suffix('/').map_or((false, rule), |rest| (true, rest));

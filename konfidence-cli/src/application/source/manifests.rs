@@ -115,7 +115,7 @@ fn beginning(path: &Path) -> String {
     if path.is_file() {
         _ = fs::File::open(path).and_then(|file| file.take(BEGINNING).read_to_end(&mut bytes));
     }
-    String::from_utf8_lossy(&bytes).into_owned()
+    konfidence_sdk::text::decode_lossy(&bytes).into_owned()
 }
 
 fn is_ours(path: &Path) -> bool {
@@ -133,7 +133,7 @@ pub(super) fn looks_like_manifest(path: &Path) -> bool {
     let is_prose =
         ["adoc", "md", "rst", "sh", "txt"].iter().any(|known| path.extension().unwrap_or_default() == *known);
     let text = if is_prose || is_ours(path) { String::new() } else { beginning(path) };
-    let has_field = |name: &str| text.lines().any(|line| line.trim_start_matches('\u{feff}').starts_with(name));
+    let has_field = |name: &str| text.lines().any(|line| line.starts_with(name));
     let is_json = has_extension(path) && text.contains("\"apiVersion\"") && text.contains("\"kind\"");
     (has_field("apiVersion:") && has_field("kind:"))
         || has_field("{apiVersion:")

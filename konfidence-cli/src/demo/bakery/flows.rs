@@ -10,12 +10,10 @@ use std::collections::BTreeSet;
 
 use konfidence_sdk::assembly;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::policy::Policies;
-use konfidence_sdk::project::Releases;
-use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::project::{Project, Request};
+use konfidence_sdk::promotion::{Asked, Promotions};
 use konfidence_sdk::registry::{Access, Artifact, Descriptor, Manifest, media_type, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::policy::Author;
 use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate, condition, condition_type};
 use kube::ResourceExt;
 use serde_json::{Value, json};
@@ -47,13 +45,9 @@ pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
     bakery.require_canary("till").await?;
     bakery.assemble("checkout", &[("till", "4.3.0"), ("receipts", "1.1.3")]).await?;
     bakery.candidate("till-to-eu-2").await?;
-    let (promotions, policies) = (Promotions::over(bakery.store.clone()), Policies::over(bakery.store.clone()));
+    let (promotions, project) = (Promotions::over(bakery.store.clone()), Project::open(bakery.store.clone(), PROJECT));
     for user in ["chloe", "ben"] {
-        let (key, author) = (Key::new(PROJECT, "till-to-eu-2"), Author::new(user, Vec::new()));
-        Releases::new(&promotions, &policies)
-            .approve(&key, None, &author, "Card payments")
-            .await
-            .map_err(Failure::other)?;
+        project.approve("till-to-eu-2", &Request::by(user).comment("Card payments")).await.map_err(Failure::other)?;
     }
 
     let first = bakery.menu(1, &[("recipes", "2.0.4"), ("prices", "1.8.2")]).await?;
@@ -67,7 +61,7 @@ pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
     bakery.menu(4, &[("recipes", "2.2.0"), ("prices", "1.9.0")]).await?;
     bakery.menu(5, &[("recipes", "2.3.0"), ("prices", "1.9.0"), ("allergens", "0.9.0")]).await?;
 
-    let rollback = promotions.promote_as(&Key::new(PROJECT, "test-to-us"), &first, "ben", Some(""), &|_| true).await?;
+    let rollback = promotions.promote(&Key::new(PROJECT, "test-to-us"), &first, Asked::by("ben").comment("")).await?;
     bakery.approve(&rollback.name_any(), "ben", "Ounces are printed as grams").await?;
     bakery.require_office_hours("us").await?;
     bakery.until_aborted("till").await.map(drop)
@@ -160,7 +154,7 @@ impl Bakery<'_> {
     pub(crate) async fn approve(&self, name: &str, user: &str, comment: &str) -> Result<(), Failure> {
         self.candidate(name).await?;
         let promotions = Promotions::over(self.store.clone());
-        let spec = &promotions.approve_with_comment(&Key::new(PROJECT, name), None, user, comment).await?.spec;
+        let spec = &promotions.approve(&Key::new(PROJECT, name), Asked::by(user).comment(comment)).await?.spec;
         self.until_serving(&spec.target.landscape, &spec.target.name, &spec.vector).await
     }
 
@@ -169,7 +163,7 @@ impl Bakery<'_> {
         let serves = |it: &Stage| {
             let status = it.status.as_ref()?;
             let is_ready = condition(&status.conditions, condition_type::READY)?.status == "True";
-            (is_ready && status.active.as_ref()?.vector == vector).then_some(())
+            (is_ready && status.active()?.vector == vector).then_some(())
         };
         self.until(Key::new(format!("{PROJECT}-{landscape}"), stage), serves).await
     }

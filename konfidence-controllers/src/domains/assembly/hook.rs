@@ -19,6 +19,7 @@ use konfidence_sdk::assembly::{self, Assembly, Hint};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Strict};
+use konfidence_sdk::text::decode;
 use konfidence_sdk::types::VectorTemplate;
 use tokio::sync::{Notify, watch};
 use tracing::{error, info, warn};
@@ -47,8 +48,9 @@ struct Templates {
 
 fn read_token(file: &Path) -> Result<String, String> {
     let failed = |why: &dyn std::fmt::Display| format!("--hook-token-file {}: {why}", file.display());
-    let text = std::fs::read_to_string(file).map_err(|error| failed(&error))?;
-    let token = text.trim_start_matches('\u{feff}').trim();
+    let bytes = std::fs::read(file).map_err(|error| failed(&error))?;
+    let text = decode(&bytes).map_err(|_| failed(&"is not text; write a long random token into it"))?;
+    let token = text.trim();
     if token.is_empty() { Err(failed(&"is empty; write a long random token into it")) } else { Ok(token.to_owned()) }
 }
 

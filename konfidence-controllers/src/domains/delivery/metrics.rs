@@ -3,10 +3,9 @@
 use konfidence_kube::store::Change;
 use konfidence_sdk::delivery::{Action, Delivery, RouteWrite, Unit};
 use konfidence_sdk::kernel::{Failure, Observer, Report};
+use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::condition_type::RETURNED;
-use konfidence_sdk::types::delivery::{
-    ActivationPhase, ActivationReason, DeliveredStage, ReturnReason, VectorActivation,
-};
+use konfidence_sdk::types::delivery::{ActivationPhase, ActivationReason, ReturnReason, VectorActivation};
 use konfidence_sdk::types::git::{GIT_NOT_READ, UNREADY};
 use konfidence_sdk::types::{ServingReason, condition, condition_type};
 use prometheus_client::metrics::counter::Counter;
@@ -58,7 +57,7 @@ impl DeliveryMetrics {
         }
     }
 
-    pub(super) fn count_stages(&self, change: &Change<DeliveredStage>) {
+    pub(super) fn count_stages(&self, change: &Change<Stage>) {
         self.stages.follow(change, |stage| {
             let conditions = &stage.status.as_ref()?.conditions;
             // Nobody can tell whether such a Stage serves, and its repository has an alert of its own (V86).
@@ -138,7 +137,7 @@ mod tests {
         let labels = json!({"konfidence.cloud/type": "landscape", "konfidence.cloud/landscape": "eu"});
         store.insert_raw::<Namespace>(json!({"metadata": {"name": "eu", "labels": labels}})).unwrap();
         let stage = json!({"metadata": {"namespace": "eu", "name": "dev"}, "spec": {"vector": "menu:1"}});
-        store.insert_raw::<DeliveredStage>(stage).unwrap();
+        store.insert_raw::<Stage>(stage).unwrap();
         let delivery = Delivery::over(store.clone(), Settings::default()).observed_by(metrics.clone());
         let unit = Unit::Stage(Key::new("eu", "dev"));
         delivery.reconcile(&unit).await.unwrap();

@@ -10,10 +10,9 @@ use konfidence_sdk::clock::Clock;
 use konfidence_sdk::delivery::{Delivery, Settings, Unit};
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::store::{Key, Object, ObjectStore};
+use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::cluster::CLUSTER;
-use konfidence_sdk::types::delivery::{
-    DeliveredStage, DeploymentTarget, StageVersion, StageVersionSpec, VectorActivation,
-};
+use konfidence_sdk::types::delivery::{DeploymentTarget, StageVersion, StageVersionSpec, VectorActivation};
 use konfidence_sdk::types::{Conditions, GoDuration, condition_type};
 
 use self::metrics::DeliveryMetrics;
@@ -61,7 +60,7 @@ impl Assemble for Flags {
             .on_change(move |change| of_activations.count_activations(change));
         parts.run(controller);
 
-        parts.explain::<DeliveredStage, _>(move |store, clock, key| explain_stage(store, clock, settings, key));
+        parts.explain::<Stage, _>(move |store, clock, key| explain_stage(store, clock, settings, key));
         parts.explain_conditions(ENTRY, |it: &StageVersion| {
             let StageVersionSpec { stage_generation, stage_ref, vector, .. } = &it.spec;
             format!("is generation {stage_generation} of Stage {}, with vector {vector}", stage_ref.name)
@@ -85,16 +84,11 @@ impl Assemble for Flags {
     }
 }
 
-async fn explain_stage(
-    store: KubeStore,
-    clock: Arc<dyn Clock>,
-    settings: Settings,
-    key: Key<DeliveredStage>,
-) -> Explained {
+async fn explain_stage(store: KubeStore, clock: Arc<dyn Clock>, settings: Settings, key: Key<Stage>) -> Explained {
     // Only delivery writes this condition. Where it does not run, its next steps would never be taken. A Stage in another
     // cluster has no next steps here, and is explained before its agent has reported.
     let is_delivered =
-        |it: &DeliveredStage| it.condition(condition_type::READY).is_some() || CLUSTER.read(&it.metadata).is_some();
+        |it: &Stage| it.condition(condition_type::READY).is_some() || CLUSTER.read(&it.metadata).is_some();
     if store.get(&key).await?.is_none_or(|stage| !is_delivered(&stage)) {
         return Ok(None);
     }

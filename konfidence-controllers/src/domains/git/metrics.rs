@@ -5,7 +5,8 @@ use std::sync::{Mutex, PoisonError};
 
 use konfidence_kube::store::Change;
 use konfidence_sdk::git::project::internal::{OutageCause, Signals, failed_release};
-use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_sdk::types::Stage;
+use konfidence_sdk::types::delivery::DeploymentTarget;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -62,7 +63,7 @@ impl GitMetrics {
         self.expiring.get_or_create_owned(&[self.label(repository)])
     }
 
-    pub(super) fn count_stages(&self, change: &Change<DeliveredStage>) {
+    pub(super) fn count_stages(&self, change: &Change<Stage>) {
         let both: Vec<_> = sides(change).collect();
         if matches!(both[..], [(new, _), (old, _)] if new.metadata.annotations == old.metadata.annotations) {
             return;

@@ -3,16 +3,15 @@
 use std::error::Error as _;
 use std::iter::successors;
 
-use async_trait::async_trait;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::{Request, Response};
-use konfidence_sdk::registry::{Bytes, Credential};
+use konfidence_sdk::registry::{Bytes, Credential, Digest};
 use reqsign_aws_v4::{
     AssumeRoleWithWebIdentityCredentialProvider, Credential as Keys, ECSCredentialProvider, RequestSigner,
 };
-use reqsign_core::hash::hex_sha256;
 use reqsign_core::{Context, Error, FileRead, HttpSend, OsEnv, ProvideCredential, SignRequest};
+use reqsign_crypto_rustcrypto::RustCryptoProvider;
 use reqwest::Client;
 use serde_json::Value;
 
@@ -57,10 +56,13 @@ pub(super) async fn login(client: &Client, registry: &str) -> Result<Issued, Str
         .header("content-type", "application/x-amz-json-1.1")
         .header("x-amz-target", "AmazonEC2ContainerRegistry_V20150921.GetAuthorizationToken")
         // Without it the library leaves the body unsigned, which only S3 accepts.
-        .header("x-amz-content-sha256", hex_sha256(b"{}"));
+        .header("x-amz-content-sha256", Digest::of(b"{}").hex());
     let (mut head, body) = request.body("{}").map_err(|error| error.to_string())?.into_parts();
     let signer = RequestSigner::new("ecr", api.region);
-    signer.sign_request(&Context::new(), &mut head, Some(&keys), None).await.map_err(|error| error.to_string())?;
+    signer
+        .sign_request(&Context::new().with_crypto(RustCryptoProvider), &mut head, Some(&keys), None)
+        .await
+        .map_err(|error| error.to_string())?;
     let request = client.post(head.uri.to_string()).headers(head.headers).body(body);
     let answer = send_for_json(request, "allow the pod's role ecr:GetAuthorizationToken").await?;
     read_login(&answer["authorizationData"][0]).ok_or_else(|| lacks_token(&api.host))
@@ -75,7 +77,7 @@ fn read_login(authorization: &Value) -> Option<Issued> {
 /// Returns the keys of the pod's role. The library's default chain is not used: it hides the cause of a failure, and
 /// falls back to the role of the node.
 async fn temporary_keys(client: &Client, registry_region: &str) -> Result<Keys, String> {
-    let context = Context::new().with_env(OsEnv).with_file_read(TokenFile);
+    let context = Context::new().with_crypto(RustCryptoProvider).with_env(OsEnv).with_file_read(TokenFile);
     let (keys, remedy) = if variable("AWS_WEB_IDENTITY_TOKEN_FILE").is_some() {
         let provider = AssumeRoleWithWebIdentityCredentialProvider::new()
             .with_region(variable("AWS_REGION").unwrap_or_else(|| registry_region.to_owned()))
@@ -102,7 +104,6 @@ fn describe(error: &Error, remedy: &str) -> String {
 #[derive(Debug)]
 struct TokenFile;
 
-#[async_trait]
 impl FileRead for TokenFile {
     async fn file_read(&self, path: &str) -> Result<Vec<u8>, Error> {
         read_token(path).map(String::into_bytes).map_err(library_error)
@@ -112,7 +113,6 @@ impl FileRead for TokenFile {
 #[derive(Debug)]
 struct Sender(Client);
 
-#[async_trait]
 impl HttpSend for Sender {
     async fn http_send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Error> {
         let (head, body) = request.into_parts();

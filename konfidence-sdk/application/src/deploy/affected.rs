@@ -9,11 +9,11 @@ use konfidence_sdk_core::kernel::{self, CacheScope, Changed, KindUse, KindVisito
 use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError};
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::delivery::label::STAGE_NAME;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, Service, VectorActivation, VectorDeployment};
+use konfidence_types::delivery::{DeploymentTarget, Service, VectorActivation, VectorDeployment};
 use konfidence_types::deployer::{
     APPLICATION_MANAGER, COPY_LABEL, Deployment, HelmRelease, Kustomization, OciRepository,
 };
-use konfidence_types::{Conditions, label};
+use konfidence_types::{Conditions, Stage, label};
 use kube::core::{Expression, ObjectMeta, ResourceExt};
 
 use super::Applications;
@@ -24,7 +24,7 @@ type Row<K> = KindUse<K, Applications>;
 type Found = Result<kernel::Keys<Applications>, StoreError>;
 
 pub(super) fn kinds(kinds: &mut impl KindVisitor<Applications>) {
-    kinds.kind(Row::<DeliveredStage>::watched(|read, it| Box::pin(by_stage(read, it))).verbs([Get, Patch]));
+    kinds.kind(Row::<Stage>::watched(|read, it| Box::pin(by_stage(read, it))).verbs([Get, Patch]));
     kinds.kind(Row::<VectorDeployment>::watched(by_neighbour).verbs([Get]).writing_status());
     kinds.kind(Row::<VectorActivation>::watched(by_neighbour));
     kinds.kind(Row::<DeploymentTarget>::watched(by_neighbour));
@@ -81,7 +81,7 @@ fn keep_records(map: &mut ConfigMap) {
 }
 
 /// A deleted Stage is no longer listed, and leaves its landscape to the others.
-async fn by_stage(read: &Read<'_>, changed: &Changed<DeliveredStage>) -> Found {
+async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
     let mut stages = stages_in(read, changed.key.namespace()).await?;
     let is_in_place = changed.readable().is_some_and(|it| it.is(IN_PLACE));
     stages.extend(is_in_place.then(|| changed.key.clone()));
@@ -119,6 +119,6 @@ async fn stages_in(read: &Read<'_>, namespace: &str) -> Found {
     if application_target(&read.list(&Query::within(namespace)).await?).is_none() {
         return Ok([].into());
     }
-    let stages = read.list(&Query::<DeliveredStage>::within(namespace)).await?;
+    let stages = read.list(&Query::<Stage>::within(namespace)).await?;
     Ok(stages.items.iter().map(|stage| Key::of(&**stage)).collect())
 }

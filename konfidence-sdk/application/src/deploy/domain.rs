@@ -8,7 +8,7 @@ use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, Report, Task,
 };
 use konfidence_sdk_core::store::{Key, ObjectRef, StoreError};
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 
 use super::live::{Access, LiveError, Survey};
 use super::load::{self, Snapshot, Subject};
@@ -21,7 +21,7 @@ impl Domain for Applications {
     const NAME: &'static str = "application";
     const TIME_BEFORE_READS: bool = false;
     type Store = dyn ApplicationStore;
-    type Key = Key<DeliveredStage>;
+    type Key = Key<Stage>;
     type Snapshot = Snapshot;
     type Action = Action;
     type Check = NoCheck;
@@ -119,12 +119,12 @@ impl Domain for Applications {
     }
 }
 
-fn store_error(stage: &Key<DeliveredStage>, error: LiveError) -> StoreError {
+fn store_error(stage: &Key<Stage>, error: LiveError) -> StoreError {
     StoreError::Unavailable { object: ObjectRef::named(stage), message: error.message, outage: false, source: None }
 }
 
 /// Classifies the failure of a write to a live object.
-fn failure(stage: &Key<DeliveredStage>, error: LiveError) -> Failure {
+fn failure(stage: &Key<Stage>, error: LiveError) -> Failure {
     match error.code {
         404 | 409 => StoreError::Conflict { object: ObjectRef::named(stage) }.into(),
         _ if error.is_transient() => store_error(stage, error).into(),

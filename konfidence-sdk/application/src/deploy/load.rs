@@ -16,9 +16,9 @@ use konfidence_sdk_core::kernel::{Reader, controller_of};
 use konfidence_sdk_core::store::{Key, Namespace, Object, ObjectStore, Query, StoreError};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
-use konfidence_types::delivery::{DeliveredStage, Service, VectorActivation, VectorDeployment};
+use konfidence_types::delivery::{Service, VectorActivation, VectorDeployment};
 use konfidence_types::deployer::{APPLICATION_OBJECT, Deployment, Workload};
-use konfidence_types::label;
+use konfidence_types::{Stage, label};
 use kube::core::ResourceExt;
 
 use super::flux::{FluxObjects, Role, Slot, is_ours, name_of};
@@ -56,7 +56,7 @@ pub(super) struct Stored {
 
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct View {
-    pub(super) stage: Arc<DeliveredStage>,
+    pub(super) stage: Arc<Stage>,
     pub(super) project: String,
     /// Where the live objects are, as the stored record says.
     pub(super) place: Place,
@@ -112,7 +112,7 @@ impl View {
 
     /// Returns the id of the Stage's active vector.
     pub(super) fn active(&self) -> Option<&str> {
-        Some(&self.stage.status.as_ref()?.active.as_ref()?.get().ok()?.vector_deployment)
+        Some(&self.stage.active()?.vector_deployment)
     }
 
     /// Returns whether the Stage asks for its vector by a rollback.
@@ -152,7 +152,7 @@ impl View {
 pub(super) async fn load(
     read: &Read<'_>,
     settings: &Settings,
-    key: &Key<DeliveredStage>,
+    key: &Key<Stage>,
     memory: &Memory,
 ) -> Result<Snapshot, StoreError> {
     match subject(read, settings, key, memory).await {
@@ -165,7 +165,7 @@ pub(super) async fn load(
 async fn subject(
     read: &Read<'_>,
     settings: &Settings,
-    key: &Key<DeliveredStage>,
+    key: &Key<Stage>,
     memory: &Memory,
 ) -> Result<Subject, StoreError> {
     let namespace = key.namespace();
@@ -257,7 +257,7 @@ async fn stored(read: &Read<'_>, settings: &Settings, namespace: &str) -> Result
 /// Returns why nothing may be written for the Stage `key`, whose namespace has these `labels` (D21, D22, D31).
 async fn hindrance(
     read: &Read<'_>,
-    key: &Key<DeliveredStage>,
+    key: &Key<Stage>,
     labels: &BTreeMap<String, String>,
     stored: &Stored,
 ) -> Result<Option<String>, StoreError> {
@@ -282,7 +282,7 @@ async fn hindrance(
     }
     let holder = &stored.record.stage;
     let is_of_other = !holder.is_empty() && holder != key.name();
-    if is_of_other && !read.live().get(&Key::<DeliveredStage>::new(namespace, holder)).await?.is_absent() {
+    if is_of_other && !read.live().get(&Key::<Stage>::new(namespace, holder)).await?.is_absent() {
         let remedy = "give each Stage a landscape of its own";
         return Ok(Some(format!("Stage {holder} runs its application under the same names; {remedy}")));
     }
@@ -298,7 +298,7 @@ async fn slots(read: &Read<'_>, objects: &FluxObjects<'_>) -> Result<Vec<Slot>, 
     Ok(slots)
 }
 
-async fn deployments(read: &Read<'_>, key: &Key<DeliveredStage>) -> Result<Vec<Arc<VectorDeployment>>, StoreError> {
+async fn deployments(read: &Read<'_>, key: &Key<Stage>) -> Result<Vec<Arc<VectorDeployment>>, StoreError> {
     let mut deployments = Vec::new();
     for listed in read.list(&Query::<VectorDeployment>::within(key.namespace())).await?.items {
         let is_of_stage = split_vector_id(&listed.name_any()).is_some_and(|(stage, _)| stage == key.name());

@@ -50,7 +50,7 @@ use std::sync::Arc;
 use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
 use konfidence_sdk_core::kernel::Background;
 use konfidence_sdk_core::store::Key;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 
 pub use self::live::{LiveError, LiveObjects, LiveRequest, LiveVerb};
 pub use self::removal::suspend_applications;
@@ -82,7 +82,7 @@ pub struct Applications {
     settings: Settings,
     vectors: Option<VectorSource>,
     live: Option<Arc<dyn LiveObjects>>,
-    background: Background<Key<DeliveredStage>>,
+    background: Background<Key<Stage>>,
 }
 
 impl Applications {

@@ -7,7 +7,7 @@ use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::registry::{Failure, Reference, RegistryError, vector};
 use konfidence_sdk_core::store::Key;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 
 use super::record::{Contents, Release};
 use crate::format::layout::ID_LENGTH;
@@ -20,7 +20,7 @@ pub(super) type Found = Result<Release, String>;
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReadApplication {
     pub(super) vector: String,
-    pub(super) stage: Key<DeliveredStage>,
+    pub(super) stage: Key<Stage>,
     pub(super) project: String,
     /// The namespace that the DeploymentTarget names for the application.
     pub(super) namespace: String,

@@ -9,7 +9,7 @@ use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, version_of_record
 use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED, ALLOWANCE, MARK};
 use konfidence_sdk_core::kernel::{self, Guard};
 use konfidence_sdk_core::store::Key;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 use serde_json::{Value, json};
 
 use super::Applications;
@@ -48,8 +48,8 @@ pub enum Action {
 pub enum Effect {
     Read(ReadApplication),
     Inspect(Box<Inspect>),
-    Look(Key<DeliveredStage>, Place, BTreeSet<Look>, Timestamp),
-    Change(Key<DeliveredStage>, Place, Change),
+    Look(Key<Stage>, Place, BTreeSet<Look>, Timestamp),
+    Change(Key<Stage>, Place, Change),
 }
 
 /// Formats as what the controller does next.
@@ -81,7 +81,7 @@ pub(super) fn write(action: Action, write: Write) -> Step {
 }
 
 /// Returns the step of a write to a live object.
-pub(super) fn change(stage: &Key<DeliveredStage>, place: &Place, change: Change) -> Step {
+pub(super) fn change(stage: &Key<Stage>, place: &Place, change: Change) -> Step {
     Step::effect(Action::ChangeLiveObject, Effect::Change(stage.clone(), place.clone(), change))
         .on_failure(REPORT_REFUSAL)
 }
@@ -98,9 +98,9 @@ pub(super) fn write_record(stored: &Stored, record: &Record) -> Step {
 }
 
 /// Returns a guard that the Stage still has all that decides which vector it is to run.
-pub(super) fn confirm_stage(key: &Key<DeliveredStage>, read: Option<&DeliveredStage>) -> Step {
-    fn decisive(stage: Option<&DeliveredStage>) -> Value {
-        let Some(DeliveredStage { metadata, status, .. }) = stage else { return Value::Null };
+pub(super) fn confirm_stage(key: &Key<Stage>, read: Option<&Stage>) -> Step {
+    fn decisive(stage: Option<&Stage>) -> Value {
+        let Some(Stage { metadata, status, .. }) = stage else { return Value::Null };
         let marks = [MARK.name(), ALLOWANCE.name(), ABORTED.name(), ACCEPTED.name()]
             .map(|name| metadata.annotations.as_ref()?.get(name));
         json!([metadata.uid, metadata.generation, status.as_ref().map(|it| &it.active), marks])

@@ -28,7 +28,7 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 use kube::core::ApiResource;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -48,7 +48,7 @@ pub struct Installation {
     /// That of the Stage and of Flux's objects.
     namespace: String,
     name: String,
-    stage: Option<DeliveredStage>,
+    stage: Option<Stage>,
     /// Whether it runs in the cluster of an agent.
     is_remote: bool,
     /// The name of its DeploymentTarget.
@@ -148,7 +148,7 @@ impl Installation {
     }
 
     /// Enters the Stage, and the results of the [reads](Self::reads), each with its `apiVersion` and `kind`.
-    pub fn observe(&mut self, stage: Option<DeliveredStage>, objects: Vec<Value>) {
+    pub fn observe(&mut self, stage: Option<Stage>, objects: Vec<Value>) {
         self.stage = stage;
         self.objects = objects.into_iter().map(|json| Object::new(json, "")).collect();
     }

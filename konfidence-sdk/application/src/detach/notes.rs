@@ -2,10 +2,9 @@
 
 use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::internal::marks::Abort;
-use konfidence_types::Conditions;
-use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::delivery::condition_type::{RETURN_INCOMPLETE, RETURNED};
 use konfidence_types::deployer::DeployerReason::Returning;
+use konfidence_types::{Conditions, Stage};
 
 use super::Installation;
 use super::live::value_on_pods;
@@ -61,7 +60,7 @@ impl Installation {
     }
 
     /// Describes the release or the return that is under way, with the remedy.
-    fn movement(&self, stage: &DeliveredStage) -> Option<String> {
+    fn movement(&self, stage: &Stage) -> Option<String> {
         let wanted = &stage.spec.vector;
         if !wanted.is_empty() && self.active_vector() != Some(wanted) && Abort::of(stage, wanted).is_none() {
             return Some(format!("{wanted} is being released; wait for that, or end it with `konfidence abort`"));

@@ -1,7 +1,7 @@
 //! The writes of a handover, in their order.
 
 use konfidence_sdk_core::internal::list;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::json;
 
@@ -141,7 +141,7 @@ impl Installation {
     }
 
     /// Notes the Stage's vectors where a later set-up leaves them, so that its flow does not bring one back (D169).
-    fn note_vectors(&self, stage: &DeliveredStage) -> Option<Write> {
+    fn note_vectors(&self, stage: &Stage) -> Option<Write> {
         let metadata = json!({"namespace": self.namespace, "name": self.target.as_ref()?});
         let target =
             json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "DeploymentTarget", "metadata": metadata});

@@ -92,7 +92,7 @@ pub(super) fn is_same_image(one: &str, other: &str) -> bool {
 }
 
 pub(super) fn active_in(stage: &Stage) -> &str {
-    stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or("", |active| &active.vector)
+    stage.active().map_or("", |active| &active.vector)
 }
 
 fn rolled_back_in(stage: &Stage) -> Vec<String> {

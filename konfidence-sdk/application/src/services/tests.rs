@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::registry::{Digest, Keyring, MemoryRegistry};
-use konfidence_types::pushes::{Origin, PushedTemplateStatus};
+use konfidence_types::VectorTemplateStatus;
+use konfidence_types::pushes::Origin;
 use serde_json::json;
 
 use super::*;
@@ -177,7 +178,7 @@ fn simulate(seed: u64, is_conditional: bool) -> Result<usize, String> {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         i64::try_from(state >> 33).unwrap_or(0) % limit
     };
-    let mut status = PushedTemplateStatus::default();
+    let mut status = VectorTemplateStatus::default();
     let (mut active, mut published) = (BTreeSet::new(), BTreeSet::new());
     let mut rollout: Option<(i64, BTreeSet<u64>)> = None;
     let (mut jobs, mut started, mut longest) = (Vec::<Job>::new(), 0, 0);
@@ -204,7 +205,7 @@ fn simulate(seed: u64, is_conditional: bool) -> Result<usize, String> {
         for job in jobs.iter_mut().filter(|job| job.due <= tick) {
             job.due = tick + 2 + random(8);
             if let Some((latest, images)) = job.composing.take() {
-                let latest = if is_conditional { latest } else { status.latest_vector.clone() };
+                let latest = if is_conditional { latest } else { status.latest().to_owned() };
                 if let Some(next) =
                     job.turn.publication(&status, &latest, &origin(&job.number.to_string(), "", "", None))
                 {
@@ -215,7 +216,7 @@ fn simulate(seed: u64, is_conditional: bool) -> Result<usize, String> {
             match job.turn.next(&status, rollout.is_none(), now) {
                 Move::Go => {
                     job.composing =
-                        Some((status.latest_vector.clone(), active.iter().copied().chain([job.number]).collect()));
+                        Some((status.latest().to_owned(), active.iter().copied().chain([job.number]).collect()));
                     job.due = tick + job.work;
                 }
                 Move::Queue(queue) => status.waiting = queue,

@@ -8,10 +8,12 @@ use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::marks::Abort;
 use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
 use konfidence_sdk_core::promotion::Phase;
+use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::RETURNED;
-use konfidence_types::delivery::{DeliveredStage, ReturnReason};
-use konfidence_types::pushes::{Origin, PushedTemplateStatus, Waiter};
-use konfidence_types::{Conditions, StageReason, VectorPromotion, annotation, condition_type};
+use konfidence_types::pushes::{Origin, Waiter};
+use konfidence_types::{
+    Conditions, Stage, StageReason, VectorPromotion, VectorTemplateStatus, annotation, condition_type,
+};
 use kube::ResourceExt;
 
 /// How long the others wait for a push whose turn it is, in seconds. That doubles whenever they have passed it.
@@ -22,9 +24,9 @@ const MAX_PATIENCE: i32 = 96;
 /// Returns whether the first `stage` has served or aborted `latest`, or a person has taken that out of its way.
 ///
 /// `newest` is the last promotion of the flow into that stage.
-pub fn has_ended(latest: &str, stage: &DeliveredStage, newest: Option<&VectorPromotion>) -> bool {
+pub fn has_ended(latest: &str, stage: &Stage, newest: Option<&VectorPromotion>) -> bool {
     let asked = &stage.spec.vector;
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+    let active = stage.active();
     let ready = stage.condition(condition_type::READY).filter(|it| it.observed_generation == stage.metadata.generation);
     let has_failed = Abort::of(stage, asked).is_some()
         || is_rollback_stuck(stage, stage.conditions())
@@ -85,16 +87,16 @@ impl Turn {
     }
 
     /// Decides from the template's `status`, and from whether its latest vector [has ended](has_ended).
-    pub fn next(&mut self, status: &PushedTemplateStatus, is_free: bool, now: Timestamp) -> Move {
+    pub fn next(&mut self, status: &VectorTemplateStatus, is_free: bool, now: Timestamp) -> Move {
         let place = status.waiting.iter().position(|waiter| waiter.id == self.own.id);
         self.has_queued |= place.is_some();
         // One that was passed while it composed keeps its rank, and asks for more time.
         let was_passed = self.has_queued && place.is_none();
         let ahead = &status.waiting[..place.unwrap_or(if was_passed { 0 } else { status.waiting.len() })];
-        self.free_since.take_if(|(latest, _)| !is_free || *latest != status.latest_vector);
+        self.free_since.take_if(|(latest, _)| !is_free || *latest != status.latest());
         // It joins the queue also if that is empty, so that pushes which begin together do not all store a vector.
         if is_free && place.is_some() {
-            let (_, since) = self.free_since.get_or_insert_with(|| (status.latest_vector.clone(), now));
+            let (_, since) = self.free_since.get_or_insert_with(|| (status.latest().to_owned(), now));
             let patience = ahead.iter().map(|waiter| i64::from(waiter.seconds.clamp(0, MAX_PATIENCE))).sum();
             if after(*since, SignedDuration::from_secs(patience)) <= now {
                 self.passed = ahead.iter().map(|waiter| waiter.id.clone()).collect();
@@ -113,7 +115,7 @@ impl Turn {
     }
 
     /// Returns the queue without this push, and without those that it has passed.
-    pub fn queue_without(&self, status: &PushedTemplateStatus) -> Vec<Waiter> {
+    pub fn queue_without(&self, status: &VectorTemplateStatus) -> Vec<Waiter> {
         let stays = |waiter: &&Waiter| waiter.id != self.own.id && !self.passed.contains(&waiter.id);
         status.waiting.iter().filter(stays).cloned().collect()
     }
@@ -123,12 +125,12 @@ impl Turn {
     /// A vector that was published before keeps its first origin.
     pub fn publication(
         &self,
-        status: &PushedTemplateStatus,
+        status: &VectorTemplateStatus,
         seen: &str,
         origin: &Origin,
-    ) -> Option<PushedTemplateStatus> {
-        let mut next = Some(status.clone()).filter(|status| status.latest_vector == seen)?;
-        next.latest_vector.clone_from(&origin.vector);
+    ) -> Option<VectorTemplateStatus> {
+        let mut next = Some(status.clone()).filter(|status| status.latest() == seen)?;
+        next.latest_vector = Some(origin.vector.clone());
         next.waiting = self.queue_without(status);
         let earlier = next.origins.extract_if(.., |known| known.vector == origin.vector).next();
         next.origins.insert(0, earlier.unwrap_or_else(|| origin.clone()));

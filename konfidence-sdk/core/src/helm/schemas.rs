@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use super::MAX_BYTES;
 use crate::internal::archive::{self, Owner};
+use crate::text::decode_lossy;
 
 /// Maximum nesting of packed subcharts.
 const MAX_DEPTH: usize = 8;
@@ -32,16 +33,16 @@ fn repack(chart: &[u8], depth: usize, room: &mut u64) -> io::Result<Vec<u8>> {
     for (path, content) in entries {
         let Some(mut content) = content else { continue };
         let elements: Vec<_> = path.split(['/', '\\', '\0']).filter(|element| !["", "."].contains(element)).collect();
-        // Helm drops a byte order mark from every file.
-        let bytes = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&content);
         match elements[..] {
-            [.., "values.schema.json"] if !bytes.is_empty() => {
-                content = schema(bytes).map_err(|error| io::Error::other(format!("{path}: {error}")))?;
+            [.., "values.schema.json"] if !decode_lossy(&content).is_empty() => {
+                // Helm drops a byte order mark.
+                content = schema(decode_lossy(&content).as_bytes())
+                    .map_err(|error| io::Error::other(format!("{path}: {error}")))?;
             }
             [.., "charts", name]
                 if !name.starts_with(['.', '_']) && matches!(name.rsplit_once('.'), Some((_, "tgz"))) =>
             {
-                content = repack(bytes, depth + 1, room)?;
+                content = repack(&content, depth + 1, room)?;
             }
             _ => {}
         }

@@ -1,7 +1,6 @@
 //! What the parts of the SDK share with each other.
 //!
-//! `konfidence-sdk` does not export this module, but it exports some of its types, such as `git::Settings`. Those have to stay
-//! compatible, and `cargo xtask compat` checks them. Everything else here may change in any release.
+//! `konfidence-sdk` does not export this module, but it exports some of its types, such as `git::Settings`.
 
 #[macro_use]
 pub mod ablation;
@@ -17,7 +16,6 @@ pub mod eligibility;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
 mod ids;
-pub mod lent;
 pub mod marks;
 pub mod named;
 pub mod pods;
@@ -41,7 +39,6 @@ pub use konfidence_sdk_base::{document, respelling};
 pub use konfidence_sdk_base::{first_of, list};
 pub use private::*;
 
-pub use crate::deprecated::outcomes::{store_error, wake_up};
 pub use crate::kernel::explain::dry_run;
 pub use crate::kernel::operation::{OperationError, edit, ensure_stored, found};
 pub use crate::kernel::refused::fingerprint;

@@ -126,7 +126,8 @@ impl Serving {
     /// # Errors
     /// What the Stage does instead, as the predicate of a sentence.
     pub fn of(stage: &Stage) -> Result<Self, String> {
-        let Some((active, status)) = stage.status.as_ref().and_then(|it| Some((it.active.as_ref()?, it))) else {
+        let active = stage.active().and_then(|active| Some((active, active.since()?)));
+        let Some(((active, activated_at), status)) = active.zip(stage.status.as_ref()) else {
             let ready = stage.status.as_ref().and_then(|it| condition(&it.conditions, condition_type::READY));
             return Err(match ready.filter(|it| it.status == "False") {
                 Some(down) => format!("has no active vector yet ({}: {})", down.reason, foreign(&down.message)),
@@ -152,7 +153,7 @@ impl Serving {
         match condition(&status.conditions, condition_type::READY) {
             Some(ready) if ready.status == "True" || after_cancel.is_some() => Ok(Self {
                 vector,
-                since: (active.activated_at.0.max(ready.last_transition_time.0).max(routed_since))
+                since: (activated_at.max(ready.last_transition_time.0).max(routed_since))
                     .max(after_cancel.unwrap_or(Timestamp::MIN)),
                 stamp: format!("{}@{}", stage.metadata.uid.as_deref().unwrap_or_default(), active.stage_version),
             }),
@@ -193,3 +194,12 @@ pub fn namespace_of_services(stage: &Stage) -> String {
 
 /// The label of an application's Service that has to have pods. Kubernetes copies it to the endpoints, which delivery watches.
 pub const EXPECTS_PODS: &str = "konfidence.cloud/expects-pods";
+
+/// Leaves out of a cached template what only assembly and pushes read.
+pub fn trim_template(template: &mut konfidence_types::VectorTemplate) {
+    // Free-form JSON, which takes up to a hundred times its size when it is parsed.
+    template.spec.vector_config = None;
+    if let Some(status) = &mut template.status {
+        status.origins = Vec::new();
+    }
+}

@@ -15,6 +15,7 @@ use crate::indexes::{
     RECORDS_BY_STAGE,
 };
 use crate::internal::marks::{GATED, GUARDED, MARK, Marked};
+use crate::internal::stages::trim_template;
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{self, Changed, KindUse, KindVisitor, keys};
 use crate::store::{Index, Key, Namespace, Query, StoreError};
@@ -81,9 +82,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Policies>) {
     let template = Row::<VectorTemplate>::watched(|read, it| {
         Box::pin(targets_of(read, Query::within(it.key.namespace()).by(CONFIGS_BY_SOURCE_TEMPLATE, it.key.name())))
     });
-    kinds.kind(
-        template.reading(&["/status/latestVector"]).trimmed(|it| it.spec.vector_config = None).packed().verbs([Get]),
-    );
+    kinds.kind(template.reading(&["/status/latestVector"]).trimmed(trim_template).packed().verbs([Get]));
     kinds.kind(Row::<VectorActivation>::watched(|read, it| Box::pin(by_activation(read, it))).optional().verbs([Get]));
     kinds.kind(Row::<Job>::live().optional().verbs([Create]));
     kinds.kind(Row::<ConfigMap>::live().only_in(|domain| &domain.checks.namespace));

@@ -58,7 +58,7 @@ pub use domain::{PolicyStore, Unit};
 pub use gates::{GateKind, GateState, Overridden, Votes};
 #[doc(hidden)]
 pub use load::{Live, Snapshot};
-pub use operations::{CheckReport, MAX_OVERRIDE, Refusal, freeze_environment};
+pub use operations::{CheckReport, MAX_OVERRIDE, OverrideFor, Refusal, freeze_environment};
 pub use overview::{PromotionGates, RolloutState, StageGates};
 #[doc(hidden)]
 pub use readings::{ReadingSnapshot, ReadingStore, Readings};

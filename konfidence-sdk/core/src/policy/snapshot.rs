@@ -250,8 +250,13 @@ impl StageView {
         vector_id(&self.name.name, self.vector(), wanted_generation_of(&self.stage))
     }
 
-    pub(super) fn active_vector(&self) -> Option<&konfidence_types::ActiveRecord> {
-        self.stage.status.as_ref()?.active.as_ref()
+    pub(super) fn active_vector(&self) -> Option<&konfidence_types::delivery::ActiveVector> {
+        self.stage.active()
+    }
+
+    /// Returns whether it has served a vector, also if the record of that is damaged.
+    pub(super) fn has_served(&self) -> bool {
+        self.stage.status.as_ref().is_some_and(|status| status.active.is_some())
     }
 
     /// Returns whether it asks for a vector that is not active.

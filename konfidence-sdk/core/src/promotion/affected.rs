@@ -17,6 +17,7 @@ use crate::indexes::{
     PROMOTIONS_BY_TARGET,
 };
 use crate::internal::marks::{GUARDED, Marked, REQUIRE_SOURCE_ROLLOUT};
+use crate::internal::stages::trim_template;
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{Changed, KindUse, KindVisitor, Reader, keys};
 use crate::store::{Index, Key, Listed, Object, Query, StoreError, narrowed};
@@ -100,8 +101,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
     kinds.kind(namespace.verbs([Get]));
     let template = KindUse::<VectorTemplate, _>::watched(|read, template| Box::pin(by_template(read, &template.key)));
     let template = template.reading(&["/status/latestVector"]);
-    // Free-form JSON, which takes up to a hundred times its size when it is parsed.
-    let template = template.trimmed(|template| template.spec.vector_config = None).packed();
+    let template = template.trimmed(trim_template).packed();
     kinds.kind(template.verbs([Get]).seen_by(|promotions, template, is_deleted| match &template.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Template(template.key.clone())),
         Ok(template) => promotions.inbox.saw_template(template),

@@ -128,9 +128,9 @@ pub use objects::state::{Phase, awaits_clearance, conditions_of, gate_is_open, n
 #[doc(hidden)]
 pub use operations::RequestedRollback;
 pub use operations::{
-    Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector, RollbackRequest,
-    ServingOverview, StageNamespaces, StageOverview, TemplateOverview, WaitOverview, approval_comment, is_version,
-    split_vector,
+    Asked, Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector,
+    RollbackRequest, ServingOverview, StageNamespaces, StageOverview, TemplateOverview, WaitOverview, approval_comment,
+    is_version, split_vector,
 };
 #[cfg(any(test, feature = "mock"))]
 pub use overlay::PromotionOverlay;
@@ -141,8 +141,6 @@ pub use snapshot::source::SourceView;
 pub use snapshot::verify::Check;
 pub use snapshot::{Snapshot, controller_uid};
 pub use steps::{Act, Action};
-
-pub use crate::deprecated::promotion::*;
 
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};

@@ -27,12 +27,12 @@ impl Digest {
     /// Reads 64 lower-case hex digits without a prefix.
     pub fn from_hex(hex: &str) -> Option<Self> {
         let is_lower_case = !hex.bytes().any(|digit| digit.is_ascii_uppercase());
-        from_hex(hex).filter(|_| is_lower_case)?.try_into().ok().map(Self)
+        hex::decode(hex).ok().filter(|_| is_lower_case)?.try_into().ok().map(Self)
     }
 
     /// Returns the 64 hex digits without the prefix.
     pub fn hex(&self) -> String {
-        to_hex(&self.0)
+        hex::encode(self.0)
     }
 
     /// Returns the 32 bytes.
@@ -94,15 +94,4 @@ impl Hasher {
 pub fn canonical_json(value: &Value) -> Vec<u8> {
     // Only a key that is no string or a number that is not finite fails, and a `Value` holds neither.
     serde_json_canonicalizer::to_vec(value).unwrap_or_default()
-}
-
-pub(super) fn to_hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
-}
-
-pub(super) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |letter: &u8| char::from(*letter).to_digit(16);
-    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
-    text.as_bytes().chunks(2).map(byte).collect()
 }

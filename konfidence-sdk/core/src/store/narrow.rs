@@ -73,8 +73,12 @@ fn tolerance(of: TypeId) -> Option<Tolerance> {
         }
     } else if is(TypeId::of::<Stage>()) {
         Tolerance {
-            required: &["/spec/vector"],
-            extract: |object| Some(with_parts(object, fields(object, "spec", &["vector"])?, Value::Null)),
+            required: &["/spec/vector", "/status/active"],
+            // What a Stage serves must not count as absent (R79).
+            extract: |object| {
+                let spec = fields(object, "spec", &["vector"])?;
+                Some(with_parts(object, spec, fields(object, "status", &["active"])?))
+            },
         }
     } else {
         return None;

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 /// # futures::executor::block_on(async {
 /// let store = MemoryStore::new();
 /// let metadata = json!({"namespace": "eu", "name": "dev"});
-/// store.insert_raw::<Stage>(json!({"metadata": metadata, "spec": {}, "status": {"active": 7}}))?;
+/// store.insert_raw::<Stage>(json!({"metadata": metadata, "spec": {}, "status": {"conditions": 7}}))?;
 ///
 /// assert!(store.get(&Key::<Stage>::new("eu", "dev")).await?.is_some());
 /// let strict = store.get(&Key::<Strict<Stage>>::new("eu", "dev")).await;

@@ -9,7 +9,7 @@ use kube::core::{PartialObjectMeta, ResourceExt};
 use serde_json::{Map, Value};
 
 use super::fleet::{Binding, promise_of};
-use super::legacy;
+use super::migrate;
 use super::run::{RunExt, promise_in};
 use super::snapshot::shards;
 use super::{Read, Upgrades};
@@ -33,7 +33,7 @@ const RUNS_BY_PROMISE: Index<UpgradeRun> = Index::new("promise", |run| {
     let conditions = run["status"]["conditions"].as_array().into_iter().flatten();
     let ready = conditions.filter(|condition| condition["type"] == UpgradeCondition::TargetRevisionReady.as_str());
     let stored = run["metadata"]["annotations"][annotation::CHECKPOINT].as_str().and_then(promise_in);
-    stored.into_iter().chain(ready.filter_map(|it| legacy::promise(it["message"].as_str()?))).take(1).collect()
+    stored.into_iter().chain(ready.filter_map(|it| migrate::promise(it["message"].as_str()?))).take(1).collect()
 });
 
 fn promise(object: &Value) -> Vec<String> {

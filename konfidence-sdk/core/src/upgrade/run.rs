@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use konfidence_types::upgrade::{UpgradeCondition, UpgradePlan, UpgradeRun, UpgradeRunStatus, annotation};
 use kube::core::{Resource, ResourceExt};
 
-use super::legacy;
+use super::migrate;
 use crate::store::Key;
 use crate::text::OneLine;
 
@@ -65,7 +65,7 @@ impl RunExt for UpgradeRun {
 
     fn promise(&self) -> Option<String> {
         let stored = self.annotations().get(annotation::CHECKPOINT).and_then(|it| promise_in(it));
-        stored.or_else(|| legacy::promise(&self.condition(UpgradeCondition::TargetRevisionReady)?.message))
+        stored.or_else(|| migrate::promise(&self.condition(UpgradeCondition::TargetRevisionReady)?.message))
     }
 
     fn trigger(&self) -> Option<Timestamp> {
@@ -98,7 +98,7 @@ impl RunExt for UpgradeRun {
     fn is_at_rest(&self) -> bool {
         let Some(by) = self.superseded_by().filter(|_| !self.lists_entries()) else { return false };
         self.condition(UpgradeCondition::AtRest).is_some_and(|it| it.status == "True")
-            || self.condition(UpgradeCondition::Waiting).is_some_and(|waiting| legacy::is_at_rest(waiting, by))
+            || self.condition(UpgradeCondition::Waiting).is_some_and(|waiting| migrate::is_at_rest(waiting, by))
     }
 }
 

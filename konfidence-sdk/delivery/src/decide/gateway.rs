@@ -129,7 +129,7 @@ impl Rules<'_> {
         }
         // A class that no controller serves leaves no other trace, and a route must not leave a working Gateway for it.
         let is_move = present_gateway(self.view).is_some_and(|present| present != *gateway);
-        if is_move && found.spec.programmed.as_ref().is_none_or(|programmed| programmed.status != "True") {
+        if is_move && found.programmed().is_none_or(|programmed| programmed.status != "True") {
             let message = format!("gateway {gateway} has not reported Programmed=True; check that its controller runs");
             return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
         }
@@ -166,7 +166,7 @@ impl Rules<'_> {
         let why = if self.controller(gateway).is_none() {
             format!("its GatewayClass {} does not exist", foreign(&found.spec.gateway_class_name))
         } else {
-            let programmed = found.spec.programmed.as_ref().filter(|programmed| programmed.status == "False")?;
+            let programmed = found.programmed().filter(|programmed| programmed.status == "False")?;
             foreign(
                 format!("it reports Programmed=False, {}: {}", programmed.reason, programmed.message)
                     .trim_end_matches([':', ' ']),

@@ -4,9 +4,9 @@ use konfidence_sdk_core::internal::marks::remote::{ACTIVATED, MAX_ACTIVATED, act
 use konfidence_sdk_core::internal::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation};
 use konfidence_sdk_core::kernel::{Seen, controller_reference};
 use konfidence_sdk_core::store::Key;
-use konfidence_types::Conditions;
 use konfidence_types::cluster::{Anchor, AnchorSpec, CLUSTER, CONNECTED, REMOVE_FROM};
-use konfidence_types::delivery::{ActiveVector, DeliveredStage};
+use konfidence_types::delivery::ActiveVector;
+use konfidence_types::{Conditions, Stage};
 use kube::ResourceExt;
 
 use crate::vector_id;
@@ -14,7 +14,7 @@ use crate::vector_id;
 /// The anchor of a vector has its id as the name.
 const OF_STAGE: &str = "stage.";
 
-pub(super) fn key_of(stage: &Key<DeliveredStage>) -> Key<Anchor> {
+pub(super) fn key_of(stage: &Key<Stage>) -> Key<Anchor> {
     Key::new(stage.namespace(), format!("{OF_STAGE}{}", stage.name()))
 }
 
@@ -65,7 +65,7 @@ pub(super) struct Party {
     pub(super) stands_in: bool,
 }
 
-pub(super) fn tie(party: &Party, stage: &Seen<DeliveredStage>, anchor: Option<&Anchor>) -> Tie {
+pub(super) fn tie(party: &Party, stage: &Seen<Stage>, anchor: Option<&Anchor>) -> Tie {
     let cluster = &*party.cluster;
     let own = stage.present().filter(|it| it.value(&CLUSTER).is_some_and(|name| name == cluster));
     match (own, anchor) {
@@ -84,21 +84,17 @@ pub(super) fn tie(party: &Party, stage: &Seen<DeliveredStage>, anchor: Option<&A
     }
 }
 
-pub(super) fn active_of(stage: &DeliveredStage) -> Option<&ActiveVector> {
-    stage.status.as_ref()?.active.as_ref()?.get().ok()
-}
-
 /// Returns the number of the settings that the agent has last followed, as far as `stage` knows (L30).
-pub(super) fn serial_of(stage: &DeliveredStage) -> Option<i64> {
+pub(super) fn serial_of(stage: &Stage) -> Option<i64> {
     stage.status.as_ref()?.agent.as_ref()?.serial
 }
 
 /// Returns whether `stage` fails to be a later state of the one that `anchor` remembers.
-fn differs(stage: &DeliveredStage, anchor: &Anchor) -> bool {
+fn differs(stage: &Stage, anchor: &Anchor) -> bool {
     let spec = &anchor.spec;
     // Delivery stops by itself at a record that it cannot read (R79).
     let is_unusable = stage.status.as_ref().and_then(|it| it.active.as_ref()).is_some_and(|it| it.get().is_err());
-    let record = active_of(stage);
+    let record = stage.active();
     let is_known = |known: &ActiveVector| {
         record.is_some_and(|it| (&it.vector_deployment, &it.vector) == (&known.vector_deployment, &known.vector))
     };
@@ -115,7 +111,7 @@ fn differs(stage: &DeliveredStage, anchor: &Anchor) -> bool {
 }
 
 /// Returns `spec` after the agent has seen `stage`.
-pub(super) fn raised(mut spec: AnchorSpec, stage: &DeliveredStage) -> AnchorSpec {
+pub(super) fn raised(mut spec: AnchorSpec, stage: &Stage) -> AnchorSpec {
     let vector = &stage.spec.vector;
     let on_stage = stage.value(&ROLLED_BACK).unwrap_or_default();
     // A replaced hub does not know what was rolled back, so only a new request for a vector ends that.
@@ -127,7 +123,7 @@ pub(super) fn raised(mut spec: AnchorSpec, stage: &DeliveredStage) -> AnchorSpec
     (spec.stage, spec.uid, spec.generation) = (stage.name_any(), stage.uid(), Some(generation(stage)));
     spec.vector = Some(vector.clone());
     spec.serial = serial_of(stage);
-    let Some(record) = active_of(stage) else { return spec };
+    let Some(record) = stage.active() else { return spec };
     spec.committing.take_if(|id| *id == record.vector_deployment);
     // The agent's token can write the Stage's list, so the anchor takes it only once, and then adds its own commits (L27).
     match &spec.active {
@@ -143,7 +139,7 @@ pub(super) fn raised(mut spec: AnchorSpec, stage: &DeliveredStage) -> AnchorSpec
     spec
 }
 
-fn first_history(stage: &DeliveredStage, record: &ActiveVector) -> Vec<String> {
+fn first_history(stage: &Stage, record: &ActiveVector) -> Vec<String> {
     if stage.has(&ACTIVATED) {
         return activated(stage, &stage.spec.vector, record.vector == stage.spec.vector);
     }

@@ -14,27 +14,27 @@ use konfidence_sdk_core::kernel::{
     Plan, Reader, Step, Write, domain_store, keys,
 };
 use konfidence_sdk_core::store::{Index, Key, ObjectRef, Query, StoreError};
-use konfidence_types::Conditions;
 use konfidence_types::cluster::ClusterReason::{self, ClusterChanged, InContact, UnknownCluster};
 use konfidence_types::cluster::lease::{DURATION, PREFIX};
 use konfidence_types::cluster::{CLUSTER, CONNECTED};
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::delivery::condition_type::IN_PLACE;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::{Conditions, Stage};
 use kube::ResourceExt;
 
-use super::{Contact, MOVE, anchor, note_unknown, records};
+use super::{Contact, MOVE, note_unknown, records};
 use crate::steps::STYLE;
 
 domain_store! {
     /// The kinds that [`Contacts`] reads and writes.
-    pub trait ContactStore: DeliveredStage, DeploymentTarget, Lease
+    pub trait ContactStore: Stage, DeploymentTarget, Lease
 }
 
 /// The hub cannot tell an agent that is down from one that is cut off.
 const SHARE: &str =
     "; an agent that still runs takes the share of a canary back, and one that is down leaves it as it is";
 
-const STAGES_BY_CLUSTER: Index<DeliveredStage> = Index::<DeliveredStage>::new("cluster", |stage| {
+const STAGES_BY_CLUSTER: Index<Stage> = Index::<Stage>::new("cluster", |stage| {
     Vec::from_iter(stage["metadata"]["annotations"][CLUSTER.name()].as_str().map(str::to_owned))
 })
 .typed(|stage| Vec::from_iter(stage.value(&CLUSTER)));
@@ -63,7 +63,7 @@ pub enum Action {
 /// A Stage and its cluster.
 #[derive(Debug)]
 pub struct Snapshot {
-    stage: Arc<DeliveredStage>,
+    stage: Arc<Stage>,
     /// The clusters that the targets of its landscape name. `None` is the hub.
     wanted: BTreeSet<Option<String>>,
     contact: Option<Contact>,
@@ -91,7 +91,7 @@ impl Snapshot {
                 format!("correct the target, or run `konfidence cluster join {cluster} --landscape PROJECT/LANDSCAPE`");
             return (UnknownCluster, format!("no cluster {cluster} has joined; {remedy}"));
         };
-        let is_changing = anchor::active_of(&self.stage).is_some_and(|it| it.vector != self.stage.spec.vector);
+        let is_changing = self.stage.active().is_some_and(|it| it.vector != self.stage.spec.vector);
         let remark = if is_changing && !self.stage.is(IN_PLACE) { SHARE } else { "" };
         let obstacle = contact.obstacle_in(self.stage.metadata.namespace.as_deref().unwrap_or_default(), now);
         let obstacle = obstacle.map(|(reason, message)| (reason, message + remark));
@@ -130,10 +130,7 @@ impl Snapshot {
     }
 }
 
-async fn stages(
-    read: &Reader<'_, dyn ContactStore>,
-    query: Query<DeliveredStage>,
-) -> Result<Keys<Contacts>, StoreError> {
+async fn stages(read: &Reader<'_, dyn ContactStore>, query: Query<Stage>) -> Result<Keys<Contacts>, StoreError> {
     Ok(read.list(&query).await?.items.iter().map(|stage| Key::of(&**stage)).collect())
 }
 
@@ -145,7 +142,7 @@ async fn by_lease(read: &Reader<'_, dyn ContactStore>, lease: &Changed<Lease>) -
 impl Domain for Contacts {
     const NAME: &'static str = "cluster";
     type Store = dyn ContactStore;
-    type Key = Key<DeliveredStage>;
+    type Key = Key<Stage>;
     type Snapshot = Option<Snapshot>;
     type Action = Action;
     type Check = NoCheck;
@@ -204,7 +201,7 @@ impl Domain for Contacts {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Contacts>;
-        let stage = Row::<DeliveredStage>::watched(|_, it| keys([it.key.clone()]));
+        let stage = Row::<Stage>::watched(|_, it| keys([it.key.clone()]));
         kinds.kind(stage.indexed([STAGES_BY_CLUSTER]).verbs([Get, Patch]).writing_status());
         kinds.kind(Row::<DeploymentTarget>::watched(|read, it| {
             Box::pin(stages(read, Query::within(it.key.namespace())))

@@ -5,8 +5,7 @@ use konfidence_sdk_core::kernel::Fact;
 use konfidence_sdk_core::kernel::FactState::{Blocked, Done, Failed, Note, Waiting};
 use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD, POD_FAILING};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
-use konfidence_types::delivery::DeliveredStage;
-use konfidence_types::{Conditions, StageReason};
+use konfidence_types::{Conditions, Stage, StageReason};
 
 use crate::{release_steps, stage_reports};
 
@@ -16,7 +15,7 @@ pub fn where_to_look(cluster: &str) -> String {
 }
 
 /// Returns the facts about its cluster, what it serves and what it waits for.
-pub(crate) fn reported(stage: &DeliveredStage) -> Vec<Fact> {
+pub(crate) fn reported(stage: &Stage) -> Vec<Fact> {
     let cluster = stage.value(&CLUSTER).unwrap_or_default();
     let Some(connected) = stage.condition(CONNECTED) else {
         let text =

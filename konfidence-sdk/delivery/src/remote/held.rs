@@ -3,15 +3,14 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::event::Event;
 use konfidence_sdk_core::kernel::Notes;
-use konfidence_types::Conditions;
 use konfidence_types::cluster::{AgentNotes, Anchor, CONNECTED, ClusterReason, HELD, POD_FAILING};
 use konfidence_types::delivery::AnsweringReason::SeveralVectors;
 use konfidence_types::delivery::condition_type::{
     ACTIVE_VECTOR_DOWN, ANSWERING, CHANGED_BY_HAND, CHECKING, DEPLOYMENT_FAILING, GATEWAY_PENDING, HOOK_FAILED, IMPACT,
     REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE,
 };
-use konfidence_types::delivery::{DeliveredStage, DeliveredStageStatus};
 use konfidence_types::gateway::HttpRoute;
+use konfidence_types::{Conditions, Stage, StageStatus};
 use kube::ResourceExt;
 
 use super::overview::{RollbackState, answering, state_of_rollback};
@@ -36,11 +35,11 @@ const OUTDATED: [&str; 13] = [
 ];
 
 pub(super) fn status(
-    stage: &DeliveredStage,
+    stage: &Stage,
     anchor: &Anchor,
     route: Option<&HttpRoute>,
     now: Timestamp,
-) -> (DeliveredStageStatus, Vec<Event>) {
+) -> (StageStatus, Vec<Event>) {
     let (spec, vectors) = (&anchor.spec, answering(anchor, route));
     let mut notes = Notes::of(STYLE, stage, now);
     let is_mixed = vectors.len() > 1;
@@ -70,13 +69,12 @@ pub(super) fn status(
     agent.settings.clone_from(&spec.settings);
     agent.rolled_back.clone_from(&spec.rolled_back);
     agent.rollbacks.clone_from(&spec.rollbacks);
-    // A hub of an earlier release drops these, and the agent would write them for ever.
-    status.agent = spec.serial.and(Some(agent));
+    status.agent = spec.serial.and(Some(Box::new(agent)));
     (status, notes.events)
 }
 
 /// Returns the reason and the message of the hold.
-fn cause(stage: &DeliveredStage, anchor: &Anchor, answering: &[String]) -> (ClusterReason, String) {
+fn cause(stage: &Stage, anchor: &Anchor, answering: &[String]) -> (ClusterReason, String) {
     let (cluster, name) = (&anchor.spec.cluster, stage.name_any());
     // That command takes the namespace of the landscape too.
     let project = rollback::last_flow(stage).map(|(project, _)| project.to_owned()).or_else(|| stage.namespace());

@@ -15,9 +15,9 @@ use konfidence_sdk_core::kernel::{
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Query, StoreError, Version};
 use konfidence_types::cluster::{Anchor, CONNECTED, ClusterReason, HELD, Pod, RESUME};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
-use konfidence_types::delivery::{DeliveredStage, DeliveredStageStatus, StageVersion, VectorDeployment};
+use konfidence_types::delivery::{StageVersion, VectorDeployment};
 use konfidence_types::gateway::HttpRoute;
-use konfidence_types::{Conditions, Time};
+use konfidence_types::{Conditions, Stage, StageStatus, Time};
 use kube::ResourceExt;
 
 use super::anchor::{self, Party, Tie};
@@ -33,7 +33,7 @@ const LOOK_AGAIN: SignedDuration = SignedDuration::from_secs(10);
 
 domain_store! {
     /// The kinds that [`Keeper`] reads and writes. Its store is not [`Tethered`](super::Tethered).
-    pub trait KeeperStore: DeliveredStage, StageVersion, VectorDeployment, Anchor, HttpRoute, Pod
+    pub trait KeeperStore: Stage, StageVersion, VectorDeployment, Anchor, HttpRoute, Pod
 }
 
 /// The domain of an agent's anchors.
@@ -80,7 +80,7 @@ pub enum Check {
 pub struct Snapshot {
     party: Party,
     anchor: Option<Arc<Anchor>>,
-    stage: Seen<DeliveredStage>,
+    stage: Seen<Stage>,
     versions: Vec<Arc<StageVersion>>,
     /// The anchors of vectors that have no VectorDeployment.
     ownerless: Vec<Arc<Anchor>>,
@@ -89,11 +89,7 @@ pub struct Snapshot {
 }
 
 impl Keeper {
-    async fn read(
-        &self,
-        read: &Reader<'_, dyn KeeperStore>,
-        key: &Key<DeliveredStage>,
-    ) -> Result<Snapshot, StoreError> {
+    async fn read(&self, read: &Reader<'_, dyn KeeperStore>, key: &Key<Stage>) -> Result<Snapshot, StoreError> {
         let (namespace, name) = (key.namespace(), key.name());
         let mut ownerless = Vec::new();
         for anchor in read.list(&Query::within(namespace).by(by_stage_name::<Anchor>(), name)).await?.items {
@@ -131,7 +127,7 @@ where
 }
 
 /// Returns the write that gives a Stage that is not held these conditions, unless it has them.
-fn report(stage: &DeliveredStage, notes: Notes) -> Option<Step<Keeper>> {
+fn report(stage: &Stage, notes: Notes) -> Option<Step<Keeper>> {
     let mut status = stage.status.clone().unwrap_or_default();
     status.conditions = notes.conditions;
     if let Some(agent) = &mut status.agent {
@@ -142,7 +138,7 @@ fn report(stage: &DeliveredStage, notes: Notes) -> Option<Step<Keeper>> {
     write_status(stage, status, notes.events)
 }
 
-fn write_status(stage: &DeliveredStage, status: DeliveredStageStatus, events: Vec<Event>) -> Option<Step<Keeper>> {
+fn write_status(stage: &Stage, status: StageStatus, events: Vec<Event>) -> Option<Step<Keeper>> {
     let is_new = stage.status.as_ref() != Some(&status);
     is_new.then(|| {
         Step::write(Action::Report, Write::edit_status(stage, |it| it.status = Some(status))).with_events(events)
@@ -195,7 +191,7 @@ impl Snapshot {
     }
 
     /// L11, L12
-    fn hold(&self, stage: &DeliveredStage, anchor: &Anchor, now: Timestamp) -> Option<Step<Keeper>> {
+    fn hold(&self, stage: &Stage, anchor: &Anchor, now: Timestamp) -> Option<Step<Keeper>> {
         // The Stage gets the record below, and then no longer shows that it differed.
         let Some(since) = &anchor.spec.held_since else {
             let write = Write::edit(anchor, |it| it.spec.held_since = Some(Time(to_the_second(now))));
@@ -219,8 +215,8 @@ impl Snapshot {
     }
 
     /// L5. The garbage collector takes the vector's objects with its anchor.
-    fn retire(&self, stage: &DeliveredStage, now: Timestamp, plan: &mut Plan<Keeper>) -> Option<Step<Keeper>> {
-        let records = [anchor::active_of(stage), self.anchor.as_ref()?.spec.active.as_ref()];
+    fn retire(&self, stage: &Stage, now: Timestamp, plan: &mut Plan<Keeper>) -> Option<Step<Keeper>> {
+        let records = [stage.active(), self.anchor.as_ref()?.spec.active.as_ref()];
         let is_recorded = |id: &String| {
             records.iter().flatten().any(|record| {
                 let kept = record.kept.as_ref().map(|it| vector_id(&stage.name_any(), &it.vector, it.stage_generation));
@@ -240,7 +236,7 @@ impl Domain for Keeper {
     const NAME: &'static str = "agent";
     const TIME_BEFORE_READS: bool = false;
     type Store = dyn KeeperStore;
-    type Key = Key<DeliveredStage>;
+    type Key = Key<Stage>;
     type Snapshot = Snapshot;
     type Action = Action;
     type Check = Check;
@@ -284,10 +280,10 @@ impl Domain for Keeper {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Keeper>;
-        fn of_child<K>(key: &Key<K>) -> Option<Key<DeliveredStage>> {
+        fn of_child<K>(key: &Key<K>) -> Option<Key<Stage>> {
             Some(Key::new(key.namespace(), anchor::stage_named(key.name()).or_else(|| stage_of(key.name()))?))
         }
-        kinds.kind(Row::<DeliveredStage>::watched(|_, it| keys([it.key.clone()])).verbs([Get]).writing_status());
+        kinds.kind(Row::<Stage>::watched(|_, it| keys([it.key.clone()])).verbs([Get]).writing_status());
         let version = Row::<StageVersion>::watched(|_, it| keys(of_child(&it.key)));
         kinds.kind(version.indexed([by_stage_name()]).verbs([Delete]));
         kinds.kind(Row::<VectorDeployment>::watched(|_, it| keys(of_child(&it.key))).verbs([Get]));

@@ -114,7 +114,7 @@ pub(super) fn state_of_rollback(anchor: &Anchor) -> Option<RollbackState> {
     let stage = stand_in::stored_stage(anchor).filter(|stage| Some(generation(stage)) == anchor.spec.generation);
     let Some(stage) = stage else { return Some(RollbackState::Requested) };
     let current = |type_| stage.condition(type_).filter(|it| it.observed_generation == stage.metadata.generation);
-    let is_active = anchor::active_of(&stage).is_some_and(|record| record.stage_generation == generation(&stage));
+    let is_active = stage.active().is_some_and(|record| record.stage_generation == generation(&stage));
     let open_return = current(RETURNED).filter(|returned| returned.status != "True");
     let failed_return = open_return.filter(|returned| returned.reason == ReturnFailed.as_str());
     let abort = Abort::of(&stage, &rollback.vector).map(|abort| abort.reason);

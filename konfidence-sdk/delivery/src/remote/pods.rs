@@ -8,15 +8,14 @@ use konfidence_sdk_core::internal::pods::cause;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::cluster::{ClusterReason, POD_FAILING, Pod};
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
-use konfidence_types::{Conditions, StageReason};
+use konfidence_types::{Conditions, Stage, StageReason};
 use kube::ResourceExt;
 
 use crate::stage_of;
 
 /// Returns since when `stage` has been waiting, if pods can be the cause.
-pub(super) fn waiting_since(stage: &DeliveredStage) -> Option<Timestamp> {
+pub(super) fn waiting_since(stage: &Stage) -> Option<Timestamp> {
     let ready = stage.condition(READY)?;
     matches!(
         ready.reason.parse(),
@@ -26,7 +25,7 @@ pub(super) fn waiting_since(stage: &DeliveredStage) -> Option<Timestamp> {
 }
 
 /// Sets or removes the condition `PodFailing`. `pods` is `None` if they have not been read.
-pub(super) fn note(cluster: &str, stage: &DeliveredStage, pods: Option<&[Arc<Pod>]>, notes: &mut Notes) {
+pub(super) fn note(cluster: &str, stage: &Stage, pods: Option<&[Arc<Pod>]>, notes: &mut Notes) {
     let is_outdated =
         stage.condition(POD_FAILING).is_some_and(|it| it.observed_generation != stage.metadata.generation);
     match pods.zip(waiting_since(stage)).map(|(pods, since)| failure(&stage.name_any(), pods, since)) {

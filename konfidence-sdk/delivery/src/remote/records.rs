@@ -5,13 +5,12 @@ use konfidence_sdk_core::condition::{cut, foreign};
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, Journal};
 use konfidence_sdk_core::internal::marks::remote::{ACTIVATED, MAX_ACTIVATED, TAKEN_BACK, activated};
 use konfidence_sdk_core::internal::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation};
-use konfidence_types::Conditions;
 use konfidence_types::cluster::{CLUSTER, HELD, LocalRollback};
-use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::history::ReleaseOverride;
+use konfidence_types::{Conditions, Stage};
 
 use super::resume::RESUME_WITH;
-use super::{anchor, rollback};
+use super::rollback;
 use crate::snapshot::wanted_generation_of;
 
 /// Maximum length of the description of rollbacks, in bytes.
@@ -20,7 +19,7 @@ const MAX_CAUSE: usize = 4096;
 const IN_PLACE_OF_GATE: &str = "hub";
 
 /// Brings the annotations of `stage` up to date.
-pub(super) fn update(stage: &mut DeliveredStage, now: Timestamp) {
+pub(super) fn update(stage: &mut Stage, now: Timestamp) {
     let Some(cluster) = stage.value(&CLUSTER) else { return stage.put(&ACTIVATED, None) };
     // A Stage that got its cluster from an earlier release has no other record than its status.
     if !stage.has(&ACTIVATED) {
@@ -33,14 +32,14 @@ pub(super) fn update(stage: &mut DeliveredStage, now: Timestamp) {
     note_rollbacks(stage, &notes.rollbacks, &cluster, now);
     take_over(stage);
     let wanted = (&stage.spec.vector, wanted_generation_of(stage));
-    let is_active = anchor::active_of(stage).is_some_and(|record| (&record.vector, record.stage_generation) == wanted);
+    let is_active = stage.active().is_some_and(|record| (&record.vector, record.stage_generation) == wanted);
     let vectors = activated(stage, &stage.spec.vector, is_active);
     stage.put(&ACTIVATED, Some(&vectors));
 }
 
 /// Enters the rollbacks of its cluster into the journal, from which the history and the notifiers learn of them. One entry has
 /// them all, because only the first has taken back a release that the hub knows.
-fn note_rollbacks(stage: &mut DeliveredStage, rollbacks: &[LocalRollback], cluster: &str, now: Timestamp) {
+fn note_rollbacks(stage: &mut Stage, rollbacks: &[LocalRollback], cluster: &str, now: Timestamp) {
     let Some((newest, first)) = rollbacks.first().zip(rollbacks.last()) else { return };
     let deeds: Vec<_> = rollbacks.iter().rev().map(|rollback| rollback::describe(rollback, cluster)).collect();
     let cause = cut(&deeds.join("; then "), MAX_CAUSE).to_owned();
@@ -60,7 +59,7 @@ fn note_rollbacks(stage: &mut DeliveredStage, rollbacks: &[LocalRollback], clust
     stage.put(&JOURNAL, journal.entries());
 }
 
-fn has_released(stage: &DeliveredStage, vector: &String, released_in: i64) -> bool {
+fn has_released(stage: &Stage, vector: &String, released_in: i64) -> bool {
     if released_in == generation(stage) {
         return stage.spec.vector == *vector;
     }
@@ -68,7 +67,7 @@ fn has_released(stage: &DeliveredStage, vector: &String, released_in: i64) -> bo
 }
 
 /// Enters what an admin has vouched for by resuming the Stage.
-fn take_over(stage: &mut DeliveredStage) {
+fn take_over(stage: &mut Stage) {
     if let Some(past) = stage.value(&RESUME_WITH) {
         let activated = joined(past.activated, stage.value(&ACTIVATED), MAX_ACTIVATED);
         stage.put(&ACTIVATED, Some(&activated));

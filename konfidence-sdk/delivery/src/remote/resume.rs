@@ -6,15 +6,15 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::operate;
 use konfidence_sdk_core::store::{Key, ObjectRef, ObjectStore, Patch, Query, StoreError};
-use konfidence_types::Conditions;
 use konfidence_types::cluster::{HELD, RESUME};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::extension::Extension;
+use konfidence_types::{Conditions, Stage};
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
 use super::rollback::how_to_follow;
-use super::{Refusal, anchor, settings};
+use super::{Refusal, settings};
 
 /// Stage: what the admin who resumes it takes over from its agent's report. The hub enters that into its own records, and
 /// removes the annotation.
@@ -42,11 +42,11 @@ pub struct ResumeRequest {
 /// # Errors
 ///
 /// [`Refusal::CannotResume`] if it is not held, or would change more than `request` allows.
-pub async fn resume<S: ObjectStore<DeliveredStage> + ObjectStore<DeploymentTarget> + ?Sized>(
+pub async fn resume<S: ObjectStore<Stage> + ObjectStore<DeploymentTarget> + ?Sized>(
     store: &S,
-    key: &Key<DeliveredStage>,
+    key: &Key<Stage>,
     request: &ResumeRequest,
-) -> Result<Arc<DeliveredStage>, Refusal> {
+) -> Result<Arc<Stage>, Refusal> {
     operate(|| async {
         let stage = store.get_live(key).await?.ok_or_else(|| StoreError::NotFound { object: ObjectRef::named(key) })?;
         let targets = store.list_live(&Query::<DeploymentTarget>::within(key.namespace())).await?.items;
@@ -71,7 +71,7 @@ pub async fn resume<S: ObjectStore<DeliveredStage> + ObjectStore<DeploymentTarge
     .await
 }
 
-fn other_vector(stage: &DeliveredStage) -> Option<String> {
+fn other_vector(stage: &Stage) -> Option<String> {
     let (name, wanted) = (stage.name_any(), &stage.spec.vector);
     let asked = if wanted.is_empty() { "no vector" } else { wanted };
     let notes = stage.status.as_ref()?.agent.as_ref();
@@ -84,7 +84,7 @@ fn other_vector(stage: &DeliveredStage) -> Option<String> {
             how_to_follow(stage, &rollback.vector)
         ));
     }
-    let serving = foreign(&anchor::active_of(stage).filter(|record| record.vector != *wanted)?.vector);
+    let serving = foreign(&stage.active().filter(|record| record.vector != *wanted)?.vector);
     if notes.is_some_and(|notes| !notes.rollbacks.is_empty()) {
         return Some(format!(
             "the rollback of the Stage {name} to {asked} is still under way in its cluster, or has failed, as `konfidence \
@@ -97,7 +97,7 @@ fn other_vector(stage: &DeliveredStage) -> Option<String> {
     ))
 }
 
-fn other_settings(stage: &DeliveredStage, targets: &[Arc<DeploymentTarget>]) -> Option<String> {
+fn other_settings(stage: &Stage, targets: &[Arc<DeploymentTarget>]) -> Option<String> {
     let running = stage.status.as_ref()?.agent.as_ref()?.settings.as_ref()?;
     // An anchor without targets has not recorded them.
     let targets = if running.targets.is_empty() { &[] } else { targets };

@@ -11,10 +11,9 @@ use konfidence_sdk_core::internal::marks::{ABORTED, Abort, MAX_ROLLED_BACK, Mark
 use konfidence_sdk_core::internal::vector_version::is_called;
 use konfidence_sdk_core::kernel::operate;
 use konfidence_sdk_core::store::{Key, ObjectRef, ObjectStore, Patch, StoreError};
-use konfidence_types::Time;
 use konfidence_types::annotation::PROMOTED_BY;
 use konfidence_types::cluster::{Anchor, AnchorSpec, LocalRollback};
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::{Stage, Time};
 use kube::ResourceExt;
 
 use super::Refusal;
@@ -192,13 +191,13 @@ pub(super) fn describe(rollback: &LocalRollback, cluster: &str) -> String {
 }
 
 /// Returns the project and the config of the promotion that has last written `stage`. A replaced hub has none.
-pub(super) fn last_flow(stage: &DeliveredStage) -> Option<(&str, &str)> {
+pub(super) fn last_flow(stage: &Stage) -> Option<(&str, &str)> {
     let (project, promotion) = stage.annotations().get(PROMOTED_BY)?.split_once('/')?;
     Some((project, promotion.rsplit_once('-').map_or(promotion, |(config, _)| config)))
 }
 
 /// Says how the hub's `stage` comes to ask for `vector` too. A replaced hub does not know that it has served.
-pub(super) fn how_to_follow(stage: &DeliveredStage, vector: &String) -> String {
+pub(super) fn how_to_follow(stage: &Stage, vector: &String) -> String {
     let (name, shown) = (stage.name_any(), foreign(vector));
     let (project, config) = last_flow(stage).unwrap_or(("PROJECT", "CONFIG"));
     if stage.value(&ACTIVATED).is_some_and(|activated| !activated.contains(vector)) {

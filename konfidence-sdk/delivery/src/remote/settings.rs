@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED, MARK, ROLLED_BACK};
+use konfidence_types::Stage;
 use konfidence_types::cluster::StageSettings;
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::delivery::annotation::{ALLOW_NO_ROUTES, HOSTS};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
 use konfidence_types::extension::{ADOPTED, DRAIN_PERIOD};
 use kube::ResourceExt;
 
@@ -16,7 +17,7 @@ pub(super) const OF_USERS: [&str; 2] = [HOSTS, DRAIN_PERIOD.name()];
 const DECISIONS: [&str; 6] =
     [ABORTED.name(), ACCEPTED.name(), ADOPTED.name(), ALLOW_NO_ROUTES, MARK.name(), ROLLED_BACK.name()];
 
-pub(super) fn of(stage: &DeliveredStage, targets: &[Arc<DeploymentTarget>]) -> StageSettings {
+pub(super) fn of(stage: &Stage, targets: &[Arc<DeploymentTarget>]) -> StageSettings {
     let mut settings = StageSettings::default();
     for name in OF_USERS.into_iter().chain(DECISIONS) {
         settings.annotations.extend(stage.annotations().get(name).map(|value| (name.to_owned(), value.clone())));

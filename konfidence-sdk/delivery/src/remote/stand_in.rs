@@ -11,10 +11,10 @@ use konfidence_sdk_core::store::Object;
 use konfidence_types::cluster::{AgentNotes, Anchor, CLUSTER, LocalRollback};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{
-    DeliveredStage, DeliveredStageSpec, DeploymentTarget, StageVersion, StageVersionSpec, VectorDeployment,
-    VectorDeploymentSpec, label,
+    DeploymentTarget, StageVersion, StageVersionSpec, VectorDeployment, VectorDeploymentSpec, label,
 };
 use konfidence_types::extension::ADOPTED;
+use konfidence_types::{Stage, StageSpec};
 use kube::core::ObjectMeta;
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
@@ -35,13 +35,13 @@ pub fn stand_in(anchor: &Anchor) -> Vec<Value> {
         objects.extend(first_children(&stage, anchor, rollback));
     }
     let stored = anchor.spec.objects.iter().filter_map(|text| serde_json::from_str::<Value>(text).ok());
-    objects.extend(stored.filter(|object| object["kind"] != *DeliveredStage::kind(&())));
+    objects.extend(stored.filter(|object| object["kind"] != *Stage::kind(&())));
     objects.extend(targets(anchor));
     objects
 }
 
 /// Returns the Stage as the agent has last stored it in `anchor`.
-pub(super) fn stored_stage(anchor: &Anchor) -> Option<DeliveredStage> {
+pub(super) fn stored_stage(anchor: &Anchor) -> Option<Stage> {
     serde_json::from_str(anchor.spec.objects.first()?).ok()
 }
 
@@ -68,9 +68,9 @@ fn metadata(anchor: &Anchor, name: &str, uid: String) -> ObjectMeta {
 }
 
 /// Returns the Stage as the agent last saw it on the hub. It has no mark, because a rollback needs no gate and no step.
-fn first_stage(anchor: &Anchor) -> DeliveredStage {
+fn first_stage(anchor: &Anchor) -> Stage {
     let spec = &anchor.spec;
-    let mut stage = DeliveredStage::new(&spec.stage, DeliveredStageSpec::default());
+    let mut stage = Stage::new(&spec.stage, StageSpec::default());
     stage.metadata =
         ObjectMeta { generation: Some(0), ..metadata(anchor, &spec.stage, spec.uid.clone().unwrap_or_default()) };
     let mut annotations = spec.settings.clone().unwrap_or_default().annotations;
@@ -80,14 +80,14 @@ fn first_stage(anchor: &Anchor) -> DeliveredStage {
     let mut notes = AgentNotes::default();
     notes.serial = spec.serial;
     let status = stage.status.get_or_insert_default();
-    status.agent = Some(notes);
+    status.agent = Some(Box::new(notes));
     status.active = spec.active.clone().map(Into::into);
     status.vector_history.clone_from(&spec.vector_history);
     stage
 }
 
 /// Changes `stage` as the promotion of a rollback would.
-fn ask_for(stage: &mut DeliveredStage, anchor: &Anchor, rollback: &LocalRollback) {
+fn ask_for(stage: &mut Stage, anchor: &Anchor, rollback: &LocalRollback) {
     stage.metadata.generation = anchor.spec.generation;
     stage.spec.vector.clone_from(&rollback.vector);
     stage.put(&ABORTED, None);
@@ -97,7 +97,7 @@ fn ask_for(stage: &mut DeliveredStage, anchor: &Anchor, rollback: &LocalRollback
 
 /// Returns the children that delivery would not create by itself, although their vectors run: those of the kept vector, and those
 /// of a candidate, which needs its drain.
-fn first_children(stage: &DeliveredStage, anchor: &Anchor, rollback: &LocalRollback) -> Vec<Value> {
+fn first_children(stage: &Stage, anchor: &Anchor, rollback: &LocalRollback) -> Vec<Value> {
     let Some(record) = &anchor.spec.active else { return Vec::new() };
     let mut objects = Vec::new();
     if let Some(kept) = record.kept.as_ref().filter(|kept| anchor.spec.vector_history.contains(&kept.vector)) {
@@ -116,7 +116,7 @@ fn first_children(stage: &DeliveredStage, anchor: &Anchor, rollback: &LocalRollb
     objects
 }
 
-fn children(stage: &DeliveredStage, anchor: &Anchor, vector: &str, generation: i64) -> [Value; 2] {
+fn children(stage: &Stage, anchor: &Anchor, vector: &str, generation: i64) -> [Value; 2] {
     let name = &anchor.spec.stage;
     let id = vector_id(name, vector, generation);
     let child = |kind: &str, owner| ObjectMeta {

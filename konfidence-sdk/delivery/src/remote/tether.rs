@@ -5,8 +5,9 @@ use std::sync::Arc;
 use futures::future::try_join;
 use konfidence_sdk_core::kernel::{Reader, Seen};
 use konfidence_sdk_core::store::{Key, ObjectRef, Patch, Query, StoreError};
+use konfidence_types::Stage;
 use konfidence_types::cluster::{Anchor, AnchorSpec, StageSettings};
-use konfidence_types::delivery::{DeliveredStage, StageVersion, VectorActivation, VectorDeployment};
+use konfidence_types::delivery::{StageVersion, VectorActivation, VectorDeployment};
 use kube::ResourceExt;
 
 use super::anchor::{self, Party, Tie};
@@ -28,7 +29,7 @@ pub(super) struct Tether {
 /// A Stage as the hub has it now, and its anchor.
 pub(super) struct Confirmed {
     pub(super) tie: Tie,
-    pub(super) stage: Seen<DeliveredStage>,
+    pub(super) stage: Seen<Stage>,
     anchor: Option<Arc<Anchor>>,
 }
 
@@ -39,7 +40,7 @@ impl Tether {
 
     /// Judges by the caches. They may lag behind each other, so a difference is confirmed live. So are new settings, which the
     /// anchor has to know also if they cause no write.
-    pub(super) async fn tie(&self, key: &Key<DeliveredStage>) -> Result<Tie, StoreError> {
+    pub(super) async fn tie(&self, key: &Key<Stage>) -> Result<Tie, StoreError> {
         let (anchor, stage) = (self.store.get(&anchor::key_of(key)).await?, self.read().get(key).await?);
         let tie = anchor::tie(&self.party, &stage, anchor.as_deref());
         let is_doubtful = match (tie, anchor, stage.found()) {
@@ -53,7 +54,7 @@ impl Tether {
     }
 
     /// Reads both live, and raises the anchor before anything can be written for that state of the Stage (L10).
-    pub(super) async fn confirm(&self, key: &Key<DeliveredStage>) -> Result<Confirmed, StoreError> {
+    pub(super) async fn confirm(&self, key: &Key<Stage>) -> Result<Confirmed, StoreError> {
         let name = anchor::key_of(key);
         let (live, mut known) = (self.read().live(), None);
         for _ in 0..ATTEMPTS {
@@ -86,7 +87,7 @@ impl Tether {
         Err(StoreError::Conflict { object: ObjectRef::named(&name) })
     }
 
-    async fn settings_of(&self, stage: &DeliveredStage) -> Result<StageSettings, StoreError> {
+    async fn settings_of(&self, stage: &Stage) -> Result<StageSettings, StoreError> {
         let Some(copied) = &self.copied else { return Ok(settings::of(stage, &[])) };
         let targets = Reader::cached(&**copied).list(&Query::within(stage.namespace().unwrap_or_default())).await?;
         Ok(settings::of(stage, &targets.items))
@@ -97,8 +98,8 @@ impl Tether {
     async fn follow(
         &self,
         anchor: Option<Arc<Anchor>>,
-        stage: &Arc<DeliveredStage>,
-    ) -> Result<(Arc<Anchor>, Arc<DeliveredStage>), StoreError> {
+        stage: &Arc<Stage>,
+    ) -> Result<(Arc<Anchor>, Arc<Stage>), StoreError> {
         let mut spec = anchor.as_ref().map_or_else(AnchorSpec::default, |anchor| anchor.spec.clone());
         let mut stage = stage.clone();
         if !self.party.stands_in {
@@ -115,7 +116,7 @@ impl Tether {
         Ok((self.store_anchor(anchor, spec, &stage).await?, stage))
     }
 
-    pub(super) async fn raise(&self, anchor: Arc<Anchor>, stage: &DeliveredStage) -> Result<Arc<Anchor>, StoreError> {
+    pub(super) async fn raise(&self, anchor: Arc<Anchor>, stage: &Stage) -> Result<Arc<Anchor>, StoreError> {
         let spec = anchor.spec.clone();
         self.store_anchor(Some(anchor), spec, stage).await
     }
@@ -124,7 +125,7 @@ impl Tether {
         &self,
         anchor: Option<Arc<Anchor>>,
         spec: AnchorSpec,
-        stage: &DeliveredStage,
+        stage: &Stage,
     ) -> Result<Arc<Anchor>, StoreError> {
         let key = anchor::key_of(&Key::of(stage));
         let mut spec = anchor::raised(spec, stage);
@@ -141,7 +142,7 @@ impl Tether {
 
     /// Returns the stand-in's Stage and its children. They are read in the reverse order of a plan's writes, so that together they
     /// are a state in which a crash could have left them.
-    async fn objects_of(&self, copied: &dyn CopiedStore, key: &Key<DeliveredStage>) -> Result<Vec<String>, StoreError> {
+    async fn objects_of(&self, copied: &dyn CopiedStore, key: &Key<Stage>) -> Result<Vec<String>, StoreError> {
         let (own, copied, namespace) = (self.read().live(), Reader::cached(copied).live(), key.namespace());
         let activations = copied.list(&Query::<VectorActivation>::within(namespace)).await?;
         let deployments = own.list(&Query::<VectorDeployment>::within(namespace)).await?;
@@ -155,7 +156,7 @@ impl Tether {
     }
 
     /// Records that the commit of `id` is sent (L19). The live read before it fails on a link that is already cut.
-    pub(super) async fn announce(&self, key: &Key<DeliveredStage>, id: &str) -> Result<Arc<Anchor>, StoreError> {
+    pub(super) async fn announce(&self, key: &Key<Stage>, id: &str) -> Result<Arc<Anchor>, StoreError> {
         let Confirmed { tie: Tie::Follows, anchor: Some(anchor), .. } = self.confirm(key).await? else {
             return Err(StoreError::Conflict { object: ObjectRef::named(key) });
         };
@@ -163,14 +164,14 @@ impl Tether {
     }
 
     /// Records that a deployer is about to install `vector` in place of the active one (L32).
-    pub(super) async fn note_displacer(&self, key: &Key<DeliveredStage>, vector: &str) -> Result<(), StoreError> {
+    pub(super) async fn note_displacer(&self, key: &Key<Stage>, vector: &str) -> Result<(), StoreError> {
         let Some(anchor) = self.store.get_live(&anchor::key_of(key)).await? else { return Ok(()) };
         let patch = Patch::edit(&*anchor, |it| it.spec.displaced_by = Some(vector.into()));
         self.store.patch(&Key::of(&*anchor), &patch).await.map(drop)
     }
 
     /// Copies the stand-in's objects into the anchor after a write of them. If that fails, the next guard of a write does it.
-    pub(super) async fn keep_copy(&self, stage: Option<Key<DeliveredStage>>) {
+    pub(super) async fn keep_copy(&self, stage: Option<Key<Stage>>) {
         if let Some(stage) = stage.filter(|_| self.party.stands_in) {
             _ = self.confirm(&stage).await;
         }
@@ -207,6 +208,6 @@ impl Tether {
     }
 }
 
-fn stage_key(deployment: &VectorDeployment) -> Option<Key<DeliveredStage>> {
+fn stage_key(deployment: &VectorDeployment) -> Option<Key<Stage>> {
     Some(Key::new(deployment.namespace()?, stage_of(deployment.metadata.name.as_ref()?)?))
 }

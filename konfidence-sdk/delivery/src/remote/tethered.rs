@@ -19,11 +19,11 @@ use konfidence_sdk_core::kernel::{controller_of, controller_reference, domain_st
 use konfidence_sdk_core::store::{
     Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Unreadable,
 };
-use konfidence_types::GROUP;
 use konfidence_types::cluster::{Anchor, CLUSTER};
 use konfidence_types::delivery::{
-    DeliveredStage, DeploymentTarget, LOCAL_CONNECTION, StageVersion, VectorActivation, VectorDeployment,
+    DeploymentTarget, LOCAL_CONNECTION, StageVersion, VectorActivation, VectorDeployment,
 };
+use konfidence_types::{GROUP, Stage};
 use kube::ResourceExt;
 use kube::core::Resource;
 
@@ -33,7 +33,7 @@ use crate::stage_of;
 
 domain_store! {
     /// The kinds that [`Tethered`] reads beside those of a domain. A store with caches should watch them.
-    pub trait TetherStore: DeliveredStage, VectorDeployment, Anchor
+    pub trait TetherStore: Stage, VectorDeployment, Anchor
 }
 
 domain_store! {
@@ -75,7 +75,7 @@ impl<S: TetherStore + CopiedStore + Clone + 'static> Tethered<S> {
 impl Tether {
     /// Returns the reference to the anchor that stands for `owner`, which it creates if that is a vector's first object.
     async fn anchor_for(&self, namespace: &str, owner: &OwnerReference) -> Result<OwnerReference, StoreError> {
-        let is_stage = owner.kind == DeliveredStage::kind(&());
+        let is_stage = owner.kind == Stage::kind(&());
         let stage = stage_of(&owner.name).filter(|_| !is_stage).unwrap_or(&owner.name);
         let key = anchor::key_of(&Key::new(namespace, stage));
         let missing = || StoreError::NotFound { object: ObjectRef::named(&key) };
@@ -96,7 +96,7 @@ impl Tether {
     /// here belongs to a restored Stage as soon as that is resumed.
     async fn owner_of(&self, namespace: &str, name: &str) -> Result<Option<OwnerReference>, StoreError> {
         if let Some(stage) = anchor::stage_named(name) {
-            let stage = self.read().get(&Key::<DeliveredStage>::new(namespace, stage)).await?;
+            let stage = self.read().get(&Key::<Stage>::new(namespace, stage)).await?;
             return Ok(stage.found().map(|it| controller_reference(&**it)));
         }
         let deployment = self.read().get(&Key::<VectorDeployment>::new(namespace, name)).await?;
@@ -164,17 +164,17 @@ fn is_of_hub<K: Object>() -> bool {
 }
 
 fn is_stage<K: Object>() -> bool {
-    is_of_hub::<K>() && K::kind(&()) == DeliveredStage::kind(&())
+    is_of_hub::<K>() && K::kind(&()) == Stage::kind(&())
 }
 
 /// Returns the Stage that `key` is, or whose child on the hub it is.
-fn stage_on_hub<K: Object>(key: &Key<K>) -> Option<Key<DeliveredStage>> {
+fn stage_on_hub<K: Object>(key: &Key<K>) -> Option<Key<Stage>> {
     let name = if is_stage::<K>() { Some(key.name()) } else { stage_of(key.name()).filter(|_| is_of_hub::<K>()) };
     Some(Key::new(key.namespace(), name?))
 }
 
 /// Returns the Stage that decides whether the object `key` may be followed, if it is of a kind that guards writes.
-fn guarding<K: Object>(key: &Key<K>) -> Option<Key<DeliveredStage>> {
+fn guarding<K: Object>(key: &Key<K>) -> Option<Key<Stage>> {
     stage_on_hub(key).filter(|_| is_stage::<K>() || K::kind(&()) == VectorDeployment::kind(&()))
 }
 
@@ -194,7 +194,7 @@ impl<K: Object, S: ObjectStore<K>> ObjectStore<K> for Tethered<S> {
             return self.tether.admitted(key, Tie::Follows, self.store.get_live(key).await?).await;
         };
         // The confirmation reads that kind itself, which saves a request to the hub.
-        let is_read_anyway = (key as &dyn Any).is::<Key<DeliveredStage>>();
+        let is_read_anyway = (key as &dyn Any).is::<Key<Stage>>();
         let found = if is_read_anyway { None } else { self.store.get_live(key).await? };
         let Confirmed { tie, stage, .. } = self.tether.confirm(&stage).await?;
         let stage = stage.found().and_then(|it| (it.clone() as Arc<dyn Any + Send + Sync>).downcast().ok());
@@ -238,7 +238,7 @@ impl<K: Object, S: ObjectStore<K>> ObjectStore<K> for Tethered<S> {
             self.tether.note_displacer(&stage, vector).await?;
         }
         let written = self.store.patch_status(key, patch).await?;
-        if let Some((stage, announced)) = (&*written as &dyn Any).downcast_ref::<DeliveredStage>().zip(announced) {
+        if let Some((stage, announced)) = (&*written as &dyn Any).downcast_ref::<Stage>().zip(announced) {
             // If this fails, the next live read does it, and until then the anchor has the announcement.
             _ = self.tether.raise(announced, stage).await;
         }

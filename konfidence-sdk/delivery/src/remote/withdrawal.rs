@@ -5,9 +5,9 @@ use konfidence_sdk_core::kernel::{Reader, is_controlled_by};
 use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Query, StoreError, Version};
 use konfidence_types::cluster::Anchor;
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::{DeliveredStage, DeliveredStageSpec, annotation};
+use konfidence_types::delivery::annotation;
 use konfidence_types::gateway::HttpRoute;
-use konfidence_types::{Conditions, StageReason};
+use konfidence_types::{Conditions, Stage, StageReason, StageSpec};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ pub(super) fn merge(anchor: &Anchor, route: &HttpRoute, now: Timestamp) -> Optio
         anchor.spec.committing.as_ref().is_some_and(|id| Some(id) == named(annotation::ACTIVE_DEPLOYMENT));
     // A rollback has taken the users away from the active vector (G48).
     let is_rolled_back = record.kept.as_ref().is_some_and(|kept| Some(&kept.vector) == named(annotation::VECTOR));
-    let stage = DeliveredStage::new(&anchor.spec.stage, DeliveredStageSpec::default());
+    let stage = Stage::new(&anchor.spec.stage, StageSpec::default());
     let namespace = record.application_namespace.clone().or_else(|| anchor.namespace())?;
     let hosts = route.spec.hostnames.clone();
     let frame = Frame { stage: &anchor.spec.stage, namespace: &namespace, hosts, positions: positions(route) };
@@ -101,9 +101,9 @@ pub async fn withdrawals<S: ObjectStore<Anchor> + ObjectStore<HttpRoute> + ?Size
 
 /// Returns whether the agent has work to do for `stage`, so that a lost right on the hub has to be noticed at once (L28).
 #[doc(hidden)]
-pub fn is_under_way(stage: &DeliveredStage) -> bool {
+pub fn is_under_way(stage: &Stage) -> bool {
     let ready = stage.condition(READY).filter(|ready| ready.observed_generation == stage.metadata.generation);
     let has_ended = ready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str());
-    let is_active = super::anchor::active_of(stage).is_some_and(|record| record.vector == stage.spec.vector);
+    let is_active = stage.active().is_some_and(|record| record.vector == stage.spec.vector);
     !stage.spec.vector.is_empty() && !is_active && !has_ended
 }

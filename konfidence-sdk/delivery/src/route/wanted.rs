@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_core::kernel::controller_reference;
-use konfidence_types::RouteRule;
-use konfidence_types::delivery::{
-    ActivationPlan, ActiveVector, DeliveredStage, GatewayRef, RouteOptions, annotation, label,
-};
+use konfidence_types::delivery::{ActivationPlan, ActiveVector, GatewayRef, RouteOptions, annotation, label};
 use konfidence_types::gateway::{BackendRef, HttpRoute, HttpRouteSpec, ParentRef, Rule};
+use konfidence_types::{RouteRule, Stage};
 use kube::core::ResourceExt;
 
 use super::frame::{Frame, Side};
@@ -22,7 +20,7 @@ pub(crate) type Backend<'a> = (&'a str, i32);
 /// The route of one vector.
 #[derive(Clone)]
 pub(crate) struct Wanted<'a> {
-    stage: &'a DeliveredStage,
+    stage: &'a Stage,
     frame: Frame<'a>,
     pub(crate) id: &'a str,
     vector: &'a str,
@@ -36,7 +34,7 @@ pub(crate) struct Wanted<'a> {
 }
 
 impl<'a> Wanted<'a> {
-    pub(crate) fn of_record(stage: &'a DeliveredStage, frame: Frame<'a>, record: &'a ActiveVector) -> Self {
+    pub(crate) fn of_record(stage: &'a Stage, frame: Frame<'a>, record: &'a ActiveVector) -> Self {
         let (id, vector, generation) = (&record.vector_deployment, &record.vector, record.stage_generation);
         Self {
             stage,
@@ -52,7 +50,7 @@ impl<'a> Wanted<'a> {
     }
 
     /// Returns the route of a plan for the Stage's current vector.
-    pub(crate) fn of_plan(stage: &'a DeliveredStage, frame: Frame<'a>, plan: &'a ActivationPlan) -> Self {
+    pub(crate) fn of_plan(stage: &'a Stage, frame: Frame<'a>, plan: &'a ActivationPlan) -> Self {
         let (id, vector, generation) = (&plan.vector_deployment, &stage.spec.vector, plan.stage_generation);
         Self {
             stage,

@@ -8,8 +8,9 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::kernel::{Domain, StoreOver};
 use konfidence_sdk_sim::internal::play;
 use konfidence_sdk_sim::{Cluster, Plug, Scenario, SimStep, SimStore, Survey, World};
+use konfidence_types::Stage;
 use konfidence_types::cluster::{Anchor, CLUSTER, CONNECTED};
-use konfidence_types::delivery::{DeliveredStage, annotation};
+use konfidence_types::delivery::annotation;
 use serde_json::json;
 
 use super::{Routes, RoutingAction, RoutingChecker, STAGE, condition, key, route_key};
@@ -40,7 +41,7 @@ fn scenario(seed: u64) -> Scenario<Agent> {
 fn cut(cluster: &Cluster) -> Option<String> {
     cluster.cut_link(true).then_some(())?;
     let is_withdrawn = !block_on(withdraw(cluster.store(), "eu", cluster.now())).unwrap().is_empty();
-    let (stage, route) = (cluster.get(&key::<DeliveredStage>(STAGE))?, cluster.get(&route_key()));
+    let (stage, route) = (cluster.get(&key::<Stage>(STAGE))?, cluster.get(&route_key()));
     if let Some((route, anchor)) = route.zip(cluster.get(&key::<Anchor>("stage.dev"))) {
         let routed = &route.json()["metadata"]["annotations"][annotation::ACTIVE_DEPLOYMENT];
         let active = &stage.json()["status"]["active"]["vectorDeployment"];
@@ -80,7 +81,7 @@ impl Plug for Agent {
 
     fn populate(&mut self, cluster: &Cluster) {
         self.0.populate(cluster);
-        let stage = key::<DeliveredStage>(STAGE);
+        let stage = key::<Stage>(STAGE);
         cluster.patch(&stage, &json!({"metadata": {"annotations": {CLUSTER.name(): "eu"}}}));
         cluster.patch(&stage, &json!({"status": {"conditions": [condition(CONNECTED, true, &json!(1))]}}));
     }

@@ -8,7 +8,8 @@ use konfidence_sdk_core::internal::fixture::{items, text};
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::{ChangeType, Document};
 use konfidence_sdk_sim::{Checker, Observed, Pass, Violation, violates};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, StageVersion, annotation};
+use konfidence_types::Stage;
+use konfidence_types::delivery::{DeploymentTarget, StageVersion, annotation};
 use konfidence_types::gateway::HttpRoute;
 use serde_json::Value;
 
@@ -195,7 +196,7 @@ impl Checker for RoutingChecker {
 
     fn at_rest(&mut self, store: &MemoryStore, _: Timestamp) -> Result<(), Violation> {
         let (stage, route) =
-            (store.collection::<DeliveredStage>().list(None).items, store.collection::<HttpRoute>().list(None).items);
+            (store.collection::<Stage>().list(None).items, store.collection::<HttpRoute>().list(None).items);
         let (stage, route) = (stage[0].json(), route.first().map_or(&Value::Null, |route| route.json()));
         let (id, versions) = (wanted_id(stage), store.collection::<StageVersion>().list(None).items.len());
         let (parent, targets) =

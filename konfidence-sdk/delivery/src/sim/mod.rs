@@ -7,9 +7,9 @@ mod tests;
 use jiff::Timestamp;
 use konfidence_sdk_core::store::{Key, Namespace, Object};
 use konfidence_sdk_sim::{Cluster, Plug, Scenario};
+use konfidence_types::Stage;
 use konfidence_types::delivery::{
-    DeliveredStage, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,
-    annotation, label,
+    DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment, annotation, label,
 };
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use serde_json::{Value, json};
@@ -97,7 +97,7 @@ impl Routes {
 
     fn promote(&mut self, cluster: &Cluster, repository: &str) -> Option<String> {
         self.promotions += 1;
-        let (stage, vector) = (key::<DeliveredStage>(STAGE), format!("{repository}{}", self.promotions));
+        let (stage, vector) = (key::<Stage>(STAGE), format!("{repository}{}", self.promotions));
         let id = vector_id(STAGE, &vector, cluster.get(&stage)?.json()["metadata"]["generation"].as_i64()? + 1);
         let annotations = json!({annotation::ALLOW_NO_ROUTES: id});
         cluster.patch(&stage, &json!({"metadata": {"annotations": annotations}, "spec": {"vector": vector}}))
@@ -194,7 +194,7 @@ impl Plug for Routes {
             let programmed = condition("Programmed", true, &json!(1));
             cluster.patch(&key::<Gateway>(name), &json!({"status": {"conditions": [programmed]}}));
         }
-        cluster.create(&key::<DeliveredStage>(STAGE), json!({"spec": {"vector": "menu:0"}}));
+        cluster.create(&key::<Stage>(STAGE), json!({"spec": {"vector": "menu:0"}}));
     }
 
     fn act(&mut self, cluster: &Cluster, action: RoutingAction, _: usize, pick: usize) -> Option<String> {
@@ -211,9 +211,7 @@ impl Plug for Routes {
             RoutingAction::DeleteActivation => delete_any::<VectorActivation>(cluster, pick),
             RoutingAction::DeleteDeployment => delete_any::<VectorDeployment>(cluster, pick),
             RoutingAction::Retarget => retarget(cluster, pick),
-            RoutingAction::LoseRecord => {
-                cluster.patch(&key::<DeliveredStage>(STAGE), &json!({"status": {"active": null}}))
-            }
+            RoutingAction::LoseRecord => cluster.patch(&key::<Stage>(STAGE), &json!({"status": {"active": null}})),
         }
     }
 

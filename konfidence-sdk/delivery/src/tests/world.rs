@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
+pub(super) use konfidence_types::Stage;
 pub(super) use konfidence_types::delivery::{
-    DeliveredStage as Stage, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,
+    DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,
 };
 pub(super) use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 pub(super) use serde_json::{Value, json};

@@ -11,7 +11,8 @@ use konfidence_sdk_core::internal::proposed::{ClosedGate, GateReader, ProposedCh
 use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
 use konfidence_sdk_core::internal::versions::{Change, Versions, committed_changes};
 use konfidence_sdk_core::store::{ObjectRef, Query, StoreError};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
@@ -126,7 +127,7 @@ async fn granted(
         let name = match target.app {
             Some(_) => stored.name_any(),
             None => read
-                .list(&Query::<DeliveredStage>::within(&namespace))
+                .list(&Query::<Stage>::within(&namespace))
                 .await?
                 .items
                 .pop()

@@ -35,7 +35,8 @@ use konfidence_sdk_core::kernel::{
     keys,
 };
 use konfidence_sdk_core::store::{Namespace, StoreError};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
 
 use self::load::{Snapshot, View};
 use self::survey::{Round, Survey};
@@ -174,7 +175,7 @@ impl Domain for AllPullRequests {
             keys(target.map(|target| repository_of(&target.url)))
         });
         kinds.kind(target.paced(Duration::from_secs(5)));
-        kinds.kind::<DeliveredStage>(KindUse::live().verbs([List]));
+        kinds.kind::<Stage>(KindUse::live().verbs([List]));
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.releases.settings.namespace));
         kinds.kind::<Namespace>(KindUse::live());
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_base::located::{self, Content, Node, ScalarStyle};
+use konfidence_sdk_base::text::decode_lossy;
 
 use super::secrets::may_be_credential;
 use crate::fields::discover::selector;
@@ -14,7 +15,7 @@ pub(super) type Keys = BTreeMap<String, String>;
 
 /// Returns the keys of a file of `stage`. One that `has_both_stages` gives only the keys that name this stage.
 pub(super) fn of(file: &str, text: &str, stage: &str, has_both_stages: bool) -> Keys {
-    let text = text.trim_start_matches('\u{feff}');
+    let text = &*decode_lossy(text.as_bytes());
     let parsed = match file.rsplit('/').next().and_then(|name| name.rsplit_once('.')).map(|(_, ending)| ending) {
         Some("yaml" | "yml" | "json") | None => of_yaml(text, stage),
         Some("env" | "properties") => of_assignments(text),
@@ -95,7 +96,7 @@ impl Walk<'_> {
 
     fn node(&mut self, node: &Node, path: &str) {
         match &node.content {
-            Content::Scalar(text, ScalarStyle::Literal) if self.block(text, path) => {}
+            Content::Scalar(text, ScalarStyle::Literal { .. }) if self.block(text, path) => {}
             Content::Scalar(text, _) => self.add(path, text),
             Content::Alias => self.add(path, self.text.get(node.span.clone()).unwrap_or_default()),
             // `emptyDir: {}` means something.

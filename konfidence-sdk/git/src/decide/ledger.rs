@@ -185,7 +185,7 @@ fn image_of(field: &GitField) -> &str {
 
 /// Notes how long the active vector has lasted, if it is among the entries that git has left.
 fn note_end_of_active(view: &View, ledger: &mut Ledger, now: Timestamp) {
-    if let Some(active) = view.stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok())
+    if let Some(active) = view.stage.active()
         && let Some(entry) = ledger.entries.iter_mut().find(|entry| entry.vector == active.vector)
         && let Ok(since) = active.activated_at.parse()
     {

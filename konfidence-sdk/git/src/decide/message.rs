@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::marks::{Marked, REQUESTED_BY, ROLLBACK};
 use konfidence_sdk_core::text::OneLine;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -77,7 +77,7 @@ pub(super) fn description(view: &View, record: &Record, release: &Release, now: 
     if release.phase != Phase::Proposing || view.is_active(&release.id) {
         return None;
     }
-    let place = |landscape: &str, stage: &DeliveredStage| {
+    let place = |landscape: &str, stage: &Stage| {
         Some(LandscapeStage::new(
             landscape,
             serde_json::from_value::<konfidence_types::Stage>(json!(stage)).ok()?.into(),

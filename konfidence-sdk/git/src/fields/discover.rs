@@ -146,7 +146,7 @@ impl Search<'_> {
 
     /// `owner` is the nearest key that could name a component.
     fn walk(&mut self, node: &Node, path: &str, owner: &str) {
-        if let Content::Scalar(text, ScalarStyle::Literal) = &node.content {
+        if let Content::Scalar(text, ScalarStyle::Literal { .. }) = &node.content {
             parsed::documents(text).unwrap_or_default().iter().for_each(|inner| self.walk(inner, path, owner));
         }
         for element in node.items() {

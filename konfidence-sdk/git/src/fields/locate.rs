@@ -116,7 +116,6 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
     let segments = path::parse(path).ok_or_else(|| {
         Fault::Target(format!("`{path}` is not a valid field path; write a path such as images[name=web].newTag"))
     })?;
-    let yaml = text.trim_start_matches('\u{feff}');
     let documents = parsed::documents(text).map_err(|line| {
         Fault::at(
             file,
@@ -144,7 +143,7 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
                 ),
             ));
         }
-        search.walk(document, text.len() - yaml.len(), &segments, false);
+        search.walk(document, 0, &segments, false);
     }
     Ok(search.found)
 }
@@ -164,8 +163,10 @@ impl Search<'_> {
             ([], Content::Scalar(value, style)) => {
                 let start = self.text[span.clone()].find(value).map(|start| span.start + start);
                 let span = start.map_or(span, |start| start..start + value.len());
-                self.found
-                    .push(Place { has_digest_beside, ..Place::new(self.text, span, *style == ScalarStyle::Plain) });
+                self.found.push(Place {
+                    has_digest_beside,
+                    ..Place::new(self.text, span, matches!(*style, ScalarStyle::Plain { .. }))
+                });
             }
             // The texts in a list such as `resources` have no key, so the field's form tells them apart.
             ([], Content::List(items)) => {
@@ -176,7 +177,7 @@ impl Search<'_> {
                 }
             }
             // The lines of a block scalar are YAML with a deeper indentation, so the spans in them are those of the file.
-            (_, Content::Scalar(_, ScalarStyle::Literal)) => {
+            (_, Content::Scalar(_, ScalarStyle::Literal { .. })) => {
                 let start = self.text[..span.start].rfind('\n').map_or(0, |end| end + 1);
                 for document in located::parse(&self.text[start..span.end]).unwrap_or_default() {
                     self.walk(&document, start, segments, false);

@@ -213,8 +213,7 @@ fn differs_in_one_scalar(before: &str, after: &str) -> bool {
         });
         pairs.sum::<Option<usize>>().filter(|_| before.len() == after.len())
     }
-    let [before, after] =
-        [before, after].map(|text| located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default());
+    let [before, after] = [before, after].map(|text| located::parse(text).unwrap_or_default());
     count(&before, &after) == Some(1)
 }
 

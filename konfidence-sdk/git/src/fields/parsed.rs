@@ -32,9 +32,9 @@ pub(crate) fn keep() -> Rc<RefCell<Cache>> {
     cache
 }
 
-/// Parses a file. Its spans begin after the byte order mark.
+/// Parses a file.
 pub(crate) fn documents(text: &str) -> Documents {
-    let parse = || located::parse(text.trim_start_matches('\u{feff}')).map(Rc::new);
+    let parse = || located::parse(text).map(Rc::new);
     let Some(cache) = CURRENT.with_borrow(Weak::upgrade) else { return parse() };
     let mut cache = cache.borrow_mut();
     if let Some(known) = cache.by_text.get(text) {

@@ -106,7 +106,7 @@ impl Search<'_> {
             // Reading the field then names the alias.
             ([], Content::Alias) => self.add(parent, path, "alias:alias"),
             ([], _) => node.items().iter().filter_map(Node::text).for_each(|value| self.add(node, path, value)),
-            (_, Content::Scalar(text, ScalarStyle::Literal)) => {
+            (_, Content::Scalar(text, ScalarStyle::Literal { .. })) => {
                 parsed::documents(text)
                     .unwrap_or_default()
                     .iter()

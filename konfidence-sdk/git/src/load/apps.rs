@@ -8,9 +8,9 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
 use konfidence_sdk_core::store::{Key, StoreError, Strict};
-use konfidence_types::VectorPromotion;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GitTarget;
+use konfidence_types::{Stage, VectorPromotion};
 use kube::ResourceExt;
 
 use super::forms::{Clusters, Counterparts, Form};
@@ -97,7 +97,7 @@ impl Form for Apps {
         &self,
         domain: &GitReleases,
         read: &Read<'_>,
-        key: &Key<DeliveredStage>,
+        key: &Key<Stage>,
         target: &GitTarget,
         pushing: Option<&Memory>,
     ) -> Result<Arc<Grants>, StoreError> {
@@ -109,7 +109,7 @@ impl Form for Apps {
 
     async fn counterparts(&self, read: &Read<'_>, namespace: &str, name: &str) -> Result<Counterparts, StoreError> {
         let target = read.get(&Key::<DeploymentTarget>::new(namespace, name)).await?.present().cloned();
-        Ok((target, read.get(&Key::<DeliveredStage>::new(namespace, name)).await?.present().cloned()))
+        Ok((target, read.get(&Key::<Stage>::new(namespace, name)).await?.present().cloned()))
     }
 
     fn app(&self, domain: &GitReleases, view: &View, grants: &Arc<Grants>) -> Option<App> {

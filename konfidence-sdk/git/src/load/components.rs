@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::store::{Key, Query, StoreError, Strict};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GitTarget, RECORD_TAGS};
-use konfidence_types::{SourceKind, VectorPromotion, VectorTemplate};
+use konfidence_types::{SourceKind, Stage, VectorPromotion, VectorTemplate};
 
 use super::forms::{Clusters, Counterparts, Form};
 use super::source::Source;
@@ -34,15 +34,15 @@ impl Form for Components {
         &self,
         domain: &GitReleases,
         read: &Read<'_>,
-        key: &Key<DeliveredStage>,
+        key: &Key<Stage>,
         _: &GitTarget,
         _: Option<&Memory>,
     ) -> Result<Arc<Grants>, StoreError> {
         Ok(Arc::new(Grants::read(domain, read, key.namespace()).await?))
     }
 
-    async fn obstacle(&self, read: &Read<'_>, key: &Key<DeliveredStage>) -> Result<Option<Fault>, StoreError> {
-        let has_several = read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1;
+    async fn obstacle(&self, read: &Read<'_>, key: &Key<Stage>) -> Result<Option<Fault>, StoreError> {
+        let has_several = read.list(&Query::<Stage>::within(key.namespace())).await?.items.len() > 1;
         let why = "the landscape has several Stages, which would all write their versions to the same fields in git; \
             give each Stage its own Landscape";
         Ok(has_several.then(|| Fault::Target(why.into())))
@@ -50,7 +50,7 @@ impl Form for Components {
 
     async fn counterparts(&self, read: &Read<'_>, namespace: &str, _: &str) -> Result<Counterparts, StoreError> {
         let target = git_target(&read.list(&Query::within(namespace)).await?).cloned().map(Arc::new);
-        Ok((target, read.list(&Query::<DeliveredStage>::within(namespace)).await?.items.pop()))
+        Ok((target, read.list(&Query::<Stage>::within(namespace)).await?.items.pop()))
     }
 
     async fn observe(&self, clusters: Clusters<'_>, view: &mut View) -> Result<(), StoreError> {
@@ -88,7 +88,7 @@ impl Form for Components {
         } else if let Some(sibling) =
             view.siblings.iter().find(|sibling| source.landscape.as_ref() == Some(&sibling.name))
         {
-            let stage = read.get(&Key::<DeliveredStage>::new(&sibling.namespace, &source.name)).await?;
+            let stage = read.get(&Key::<Stage>::new(&sibling.namespace, &source.name)).await?;
             view.source_vector =
                 stage.found().map(|stage| stage.spec.vector.clone()).filter(|vector| !vector.is_empty());
         }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use konfidence_sdk_core::store::{Key, StoreError};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GitTarget;
 
 use super::apps::{App, Apps};
@@ -29,7 +30,7 @@ pub(super) struct Clusters<'a> {
     pub(super) is_granted: &'a (dyn Fn(&str) -> bool + Sync),
 }
 
-pub(super) type Counterparts = (Option<Arc<DeploymentTarget>>, Option<Arc<DeliveredStage>>);
+pub(super) type Counterparts = (Option<Arc<DeploymentTarget>>, Option<Arc<Stage>>);
 
 #[async_trait]
 pub(super) trait Form: Sync {
@@ -41,13 +42,13 @@ pub(super) trait Form: Sync {
         &self,
         domain: &GitReleases,
         read: &Read<'_>,
-        key: &Key<DeliveredStage>,
+        key: &Key<Stage>,
         target: &GitTarget,
         pushing: Option<&Memory>,
     ) -> Result<Arc<Grants>, StoreError>;
 
     /// Returns why the Stage may not use its target, whatever has been granted.
-    async fn obstacle(&self, _read: &Read<'_>, _key: &Key<DeliveredStage>) -> Result<Option<Fault>, StoreError> {
+    async fn obstacle(&self, _read: &Read<'_>, _key: &Key<Stage>) -> Result<Option<Fault>, StoreError> {
         Ok(None)
     }
 

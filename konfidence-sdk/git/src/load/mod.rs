@@ -19,9 +19,9 @@ use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::promotion::approval_comment;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError, Strict};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
+use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
 use konfidence_types::git::GitTarget;
-use konfidence_types::{VectorPromotion, VectorTemplate, annotation};
+use konfidence_types::{Stage, VectorPromotion, VectorTemplate, annotation};
 use kube::ResourceExt;
 
 use self::forms::{Clusters, Form};
@@ -66,11 +66,11 @@ pub(crate) struct Sibling {
     pub(crate) namespace: String,
     pub(crate) deployment_target: Option<Arc<DeploymentTarget>>,
     pub(crate) target: Option<GitTarget>,
-    pub(crate) stage: Option<Arc<DeliveredStage>>,
+    pub(crate) stage: Option<Arc<Stage>>,
 }
 
 pub(crate) struct View {
-    pub(crate) stage: Arc<DeliveredStage>,
+    pub(crate) stage: Arc<Stage>,
     pub(crate) deployment_target: Arc<DeploymentTarget>,
     pub(crate) target: GitTarget,
     pub(crate) record: Record,
@@ -190,7 +190,7 @@ impl View {
 pub(crate) async fn load(
     domain: &GitReleases,
     read: &Read<'_>,
-    key: &Key<DeliveredStage>,
+    key: &Key<Stage>,
     memory: &Memory,
 ) -> Result<Option<Box<View>>, StoreError> {
     let Some(stage) = read.get(key).await?.present().cloned() else { return Ok(None) };
@@ -207,7 +207,7 @@ pub(crate) async fn load(
         Err(why) => (Record::default(), Some(why.to_string())),
     };
     evidence::learning::complete(&mut target, &record.images);
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+    let active = stage.active();
     let generation =
         wanted_generation(&*stage, &stage.spec.vector, active.map(|active| (&*active.vector, active.stage_generation)));
     // These need no write of the record, because the name of the vector has them.
@@ -274,7 +274,7 @@ async fn siblings(read: &Read<'_>, grants: &Grants, form: &dyn Form, own: &str) 
     Ok(all)
 }
 
-async fn deployments(read: &Read<'_>, stage: &Key<DeliveredStage>) -> Result<Vec<Arc<VectorDeployment>>, StoreError> {
+async fn deployments(read: &Read<'_>, stage: &Key<Stage>) -> Result<Vec<Arc<VectorDeployment>>, StoreError> {
     let mut own = Vec::new();
     for listed in read.list(&Query::within(stage.namespace()).by(DEPLOYMENTS_BY_STAGE, stage.name())).await?.items {
         // After a conflict, this read is live.

@@ -2,8 +2,8 @@
 //!
 //! A Stage has up to two releases: the one that git has, and the one that is on its way there. `phase` has their states.
 
+mod migrate;
 mod phase;
-mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -76,7 +76,7 @@ impl Record {
         let Some(stored) = deployment_target.status.as_ref().and_then(|status| status.git.as_ref()) else {
             return Ok(Self::default());
         };
-        serde_json::from_value(upgrade::to_phases(serde_json::from_str(stored)?))
+        serde_json::from_value(migrate::to_phases(serde_json::from_str(stored)?))
     }
 
     /// Returns the same for a reader that only shows it. The Stage itself reports a record that does not parse.

@@ -125,7 +125,7 @@ impl<'f> Appliers<'f> {
         for (file, text) in
             files.iter().filter(|(_, text)| text.contains("argoproj.io/v") || text.contains("toolkit.fluxcd.io/v"))
         {
-            let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+            let documents = located::parse(text).unwrap_or_default();
             all.extend(documents.iter().filter_map(|document| Applier::of(files, file, document)));
         }
         Self { files, all }

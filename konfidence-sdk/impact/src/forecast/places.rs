@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use similar::{DiffTag, TextDiff};
+use similar::{DiffTag, DiffableStr, TextDiff};
 
 use super::Forecast;
 use crate::object::Object;
@@ -57,8 +57,8 @@ pub fn locate(forecast: &mut Forecast, inputs: &[Input]) {
 }
 
 fn edits_of(input: &Input) -> Vec<Edit<'_>> {
-    let difference = TextDiff::configure().timeout(Duration::from_secs(1)).diff_lines(&input.before, &input.after);
-    let [before, after] = [difference.old_slices(), difference.new_slices()];
+    let [before, after] = [&input.before, &input.after].map(|text| text.as_str().tokenize_lines());
+    let difference = TextDiff::configure().timeout(Duration::from_secs(1)).diff_slices(&before, &after);
     let mut edits = Vec::new();
     for change in difference.ops().iter().filter(|change| change.tag() != DiffTag::Equal) {
         let edit = |index: usize, words, is_removal| Edit {

@@ -86,10 +86,10 @@ fn examine(mut objects: Vec<Object>, applier: Option<Applier>) -> (Vec<Object>, 
 
 /// Returns whether a file may have objects of Kubernetes, and is not, say, a file of values beside them.
 pub fn has_objects(text: &str) -> bool {
+    let text = konfidence_sdk_base::text::decode_lossy(text.as_bytes());
     let has_key = |key: &str| {
         // A file of values may have such a key further down, and SOPS may have encrypted it.
-        let mut lines =
-            text.lines().filter_map(|line| line.trim_start_matches(['\u{feff}', '"', '\'']).strip_prefix(key));
+        let mut lines = text.lines().filter_map(|line| line.trim_start_matches(['"', '\'']).strip_prefix(key));
         lines.any(|rest| !rest.contains("ENC["))
     };
     let first = text

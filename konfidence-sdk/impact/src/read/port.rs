@@ -1,12 +1,12 @@
 //! The port to an API server. A request is a read or a dry run, because no other can be built (F2).
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use konfidence_sdk_base::RefusalClass;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use crate::object::json::{items, text};
@@ -234,13 +234,6 @@ pub(super) fn root_of(version: &str) -> String {
 
 /// Escapes a part of a URL, so that a name in a file cannot end the path and hide `dryRun`.
 pub(crate) fn escaped(part: &str) -> String {
-    let mut escaped = String::new();
-    for byte in part.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
-            escaped.push(byte.into());
-        } else {
-            _ = write!(escaped, "%{byte:02X}");
-        }
-    }
-    escaped
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+    utf8_percent_encode(part, RESERVED).to_string()
 }

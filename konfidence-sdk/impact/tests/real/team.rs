@@ -166,11 +166,7 @@ impl Server for As<'_> {
         }
         Box::pin(async move {
             if request.method != "GET"
-                && self
-                    .0
-                    .busy_for
-                    .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
-                    .is_ok()
+                && self.0.busy_for.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
             {
                 return Ok(Response::new(429, Vec::new(), []));
             }

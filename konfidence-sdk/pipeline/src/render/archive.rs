@@ -6,6 +6,7 @@ use std::path::{Component, Path};
 
 use flate2::Compression;
 use konfidence_sdk_core::internal::archive::{self, Owner};
+use konfidence_sdk_core::text::decode;
 
 use super::{MAX_BYTES, yaml};
 
@@ -49,7 +50,7 @@ pub(super) fn manifests(layer: &[u8], recurse: bool) -> Result<Found, String> {
         }
         let Some(extension) = extension else { return Ok(()) };
         let content = content.ok_or_else(|| format!("{path} of the source is not a regular file"))?;
-        let text = decode(content).ok_or_else(|| format!("{path} is not UTF-8: save it as that"))?;
+        let text = decode(content).map_err(|_| format!("{path} is not UTF-8: save it as that"))?.into_owned();
         let text = match extension {
             "json" => yaml::from_json(&text).map_err(|why| format!("{path}: {why}"))?,
             // kubectl reads JSON under any name, and its YAML lacks some of JSON's escapes.
@@ -59,17 +60,6 @@ pub(super) fn manifests(layer: &[u8], recurse: bool) -> Result<Found, String> {
         Ok(())
     })?;
     Ok(found)
-}
-
-/// Reads UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
-fn decode(content: &[u8]) -> Option<String> {
-    let (unit, rest): (fn([u8; 2]) -> u16, _) = match content {
-        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
-        _ => return String::from_utf8(content.to_vec()).ok(),
-    };
-    let (pairs, []) = rest.as_chunks() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect()
 }
 
 /// Returns the name that a file of the source has in the artifact, where Argo CD reads only YAML at the top.
@@ -105,7 +95,6 @@ mod tests {
 
     #[test]
     fn files_are_read_as_kubectl_reads_them() {
-        assert_eq!(decode(b"\xff\xfea\0:\0").as_deref(), Some("a:"));
         let layer = pack(&[("a.yaml".into(), r#"{"apiVersion": "apps\/v1", "kind": "A"}"#.into())].into()).unwrap();
         assert!(manifests(&layer, false).unwrap().files["a.yaml"].contains("apps/v1"));
     }

@@ -66,7 +66,9 @@ impl Scalar {
         }
         let style = match ["binary", "bool", "float", "int", "null"].into_iter().find(|it| Some(*it) == suffix) {
             Some(tag) => Style::Tagged(tag),
-            None if style == ScalarStyle::Plain && (tag.is_none() || suffix == Some("merge")) => Style::Plain,
+            None if matches!(style, ScalarStyle::Plain { .. }) && (tag.is_none() || suffix == Some("merge")) => {
+                Style::Plain
+            }
             None => Style::Quoted,
         };
         Self { text, style }
@@ -205,7 +207,7 @@ impl Budget {
 pub(super) fn split(text: &str) -> Result<Vec<(usize, String)>, String> {
     let mut documents = Vec::new();
     let (mut first, mut document) = (1, String::new());
-    for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
+    for (line, number) in text.lines().zip(1..) {
         match line.strip_prefix("---").map(str::trim) {
             Some(rest) if rest.is_empty() || rest.starts_with('#') => {
                 documents.extend((!document.is_empty()).then(|| (first, std::mem::take(&mut document))));
@@ -253,7 +255,7 @@ pub(super) fn from_json(text: &str) -> Result<String, String> {
     let mut documents = String::new();
     // Two of the three suffice, so that a manifest with a misspelt member is refused and not dropped.
     if ["\"apiVersion\"", "\"kind\"", "\"metadata\""].iter().filter(|member| text.contains(**member)).count() > 1 {
-        for value in serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>() {
+        for value in serde_json::Deserializer::from_str(text).into_iter::<Value>() {
             let value = value.map_err(|error| error.to_string())?;
             let values = value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice);
             for object in values.iter().filter(|it| it.get("apiVersion").or(it.get("kind")).is_some()) {
@@ -276,18 +278,18 @@ struct Builder<'a> {
 impl Builder<'_> {
     fn accept(&mut self, event: Event<'_>) -> Result<(), String> {
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } => {
                 self.reserve((0, NODE_BYTES + text.len()))?;
                 self.add(Node::Scalar(Scalar::read(text.into_owned(), style, tag.as_deref())), anchor)?;
             }
-            Event::SequenceStart(_, anchor, _) => self.begin(Node::List(Vec::new()), anchor)?,
-            Event::MappingStart(_, anchor, _) => self.begin(Node::Map(Vec::new()), anchor)?,
-            Event::SequenceEnd | Event::MappingEnd => {
+            Event::SequenceStart { anchor_id: anchor, .. } => self.begin(Node::List(Vec::new()), anchor)?,
+            Event::MappingStart { anchor_id: anchor, .. } => self.begin(Node::Map(Vec::new()), anchor)?,
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                 if let Some((node, anchor, _)) = self.open.pop() {
                     self.add(node, anchor)?;
                 }
             }
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id: anchor, .. } => {
                 let node = self.anchors.get(&anchor).cloned().ok_or("an alias refers to a value that contains it")?;
                 self.reserve(node.measure())?;
                 self.add(node, 0)?;

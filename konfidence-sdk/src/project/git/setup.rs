@@ -11,7 +11,8 @@ use super::{Patience, assembled, not_assembled};
 use crate::git::project::{Project as File, TEMPLATE, Versions, flow_to, vector_of};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
-use crate::project::{Project, ProjectError, ReleaseStore, Releases};
+use crate::project::releases::Releases;
+use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::store::Key;
 
 /// The label of a flow that is not held yet, and needs an approval until it is. A second run goes on from there.
@@ -173,7 +174,9 @@ impl Entry<'_> {
         let (promotions, author) = (self.promotions(), host.author().await?);
         let promotion = promotions.promote(&key, vector, &author.name).await?;
         // Git has this vector already, so no guard applies.
-        Releases::new(&promotions, &self.policies()).endorse(&Key::of(&*promotion), Some(vector), &author, "").await?;
+        Releases { promotions: &promotions, policies: &self.policies() }
+            .endorse(&Key::of(&*promotion), Some(vector), &author, "")
+            .await?;
         // The next flow can be held only against a vector that its source has.
         let mut patience = Patience::default();
         while self.store.get_live(stage).await?.is_none_or(|stage| stage.spec.vector.is_empty()) {

@@ -210,7 +210,7 @@ impl Entry<'_> {
         }
         for policy in self.store.list_live(&Query::<StagePolicy>::within(self.project)).await?.items {
             if policy.labels().contains_key(FROM_FILE) && !policy.spec.lifted {
-                self.policies().lift_as(&Key::of(&*policy), admin).await?;
+                self.policies().lift(&Key::of(&*policy), admin).await?;
             }
         }
         for (namespace, stage) in &plan.stages {

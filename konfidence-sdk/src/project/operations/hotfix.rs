@@ -1,7 +1,6 @@
 //! The course of a hotfix: a vector for one stage, composed from what that stage serves (D237, D238).
 
-use konfidence_types::VectorPromotion;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::{Stage, VectorPromotion};
 use kube::core::ApiResource;
 
 use super::candidate::Course;
@@ -50,7 +49,7 @@ impl Pushes<'_> {
     }
 
     /// Returns the pushes whose vectors reach the stage `name`, and the key of that stage.
-    pub(super) async fn reaching_with_remedy(&self, name: &str) -> Result<(Self, Key<DeliveredStage>), PushesError> {
+    pub(super) async fn reaching_with_remedy(&self, name: &str) -> Result<(Self, Key<Stage>), PushesError> {
         self.clone().reaching(name).await.map_err(|error| match error {
             PushesError::Store(StoreError::Forbidden { .. })
             | PushesError::Policy(policy::Refusal::Store(StoreError::Forbidden { .. })) => {

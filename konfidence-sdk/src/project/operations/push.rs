@@ -1,7 +1,8 @@
 //! The course of a push: of the files, or of a service's images alone (D11, D12, D151, D157).
 
+use konfidence_types::Stage;
+
 use futures::future::join;
-use konfidence_types::delivery::DeliveredStage;
 
 use super::candidate::Course;
 use super::turn::Place;
@@ -34,7 +35,7 @@ impl Pushes<'_> {
     }
 
     /// Finds the first stage by the flow from the project's template, or checks that the `named` one takes pushes.
-    async fn find_first(&self, named: Option<&str>) -> Result<(Self, Key<DeliveredStage>), PushesError> {
+    async fn find_first(&self, named: Option<&str>) -> Result<(Self, Key<Stage>), PushesError> {
         let Some(name) = named else {
             return match self.first_stage().await {
                 Err(error @ PushesError::NoApplication) => {

@@ -7,7 +7,6 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use konfidence_sdk_core::condition::{to_the_second, with};
 use konfidence_sdk_core::internal::marks::incidents::{RERUN_REQUESTED, hook_failure};
-use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::delivery::condition_type::HOOK_FAILED;
 use konfidence_types::{Condition, Conditions, GoDuration, Stage, VectorTemplate};
 use kube::ResourceExt;
@@ -35,13 +34,13 @@ const LOOKS_AT_RERUN: usize = 150;
 
 /// The first stage of a push, and its place in the queue there.
 pub(super) struct Place {
-    pub(super) first: Key<DeliveredStage>,
+    pub(super) first: Key<Stage>,
     pub(super) turn: Turn,
     pub(super) may_be_queued: bool,
 }
 
 impl Place {
-    pub(super) fn new(first: Key<DeliveredStage>, request: &PushRequest) -> Self {
+    pub(super) fn new(first: Key<Stage>, request: &PushRequest) -> Self {
         let turn = Turn::new(&format!("{:016x}", RandomState::new().hash_one(first.name())));
         Self { first, turn: if request.version.is_some() { turn.with_version() } else { turn }, may_be_queued: false }
     }
@@ -78,12 +77,12 @@ impl<H: PushHost> Course<'_, H> {
         snapshot: &mut Snapshot,
         first: &RenderedStage,
     ) -> Result<bool, PushesError> {
-        let (latest, name, began) = (snapshot.status.latest_vector.clone(), first.name(), self.host.now());
+        let (latest, name, began) = (snapshot.status.latest().to_owned(), first.name(), self.host.now());
         let patience = self.request.patience.unwrap_or(PATIENCE);
         let limit = Duration::from_nanos(patience.as_nanos());
         let limit = self.pushes.policies.clock().real_time(limit).max(limit.min(MIN_PATIENCE));
         let (mut cause, mut waited, mut has_said) = (None, Duration::ZERO, false);
-        while snapshot.status.latest_vector == latest {
+        while snapshot.status.latest() == latest {
             let (next, is_free) = self.pushes.take_turn(&mut place.turn, snapshot, self.host.now()).await?;
             let pause = match next {
                 Move::Go => return Ok(true),

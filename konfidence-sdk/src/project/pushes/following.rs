@@ -9,9 +9,8 @@ use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::condition_type::{
     CHANGED_BY_HAND, HOOK_FAILED, IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE,
 };
-use konfidence_types::delivery::{DeliveredStage, ReleaseStep, ReturnReason};
-use konfidence_types::pushes::PushedTemplate;
-use konfidence_types::{Conditions, StageReason};
+use konfidence_types::delivery::{ReleaseStep, ReturnReason};
+use konfidence_types::{Conditions, Stage, StageReason, VectorTemplate};
 
 use super::Pushes;
 use super::wording::with_project;
@@ -21,7 +20,7 @@ use crate::delivery::remote::where_to_look;
 use crate::kernel::Remedy;
 use crate::policy::{GateKind, GateState, StageName};
 use crate::promotion::{Chain, PromotionOverview, StageOverview};
-use crate::store::{Key, StoreError};
+use crate::store::{Key, StoreError, Strict};
 
 /// The reasons for which the agent of a Stage does not act until a person does.
 const LASTING: [ClusterReason; 6] =
@@ -95,7 +94,7 @@ impl<'a> Follower<'a> {
     pub async fn look(&mut self, rendered: &RenderedStage, is_first: bool) -> Result<Standing, StoreError> {
         let name = rendered.name();
         self.notes.clear();
-        let stage = self.pushes.store.get(&Key::<DeliveredStage>::new(rendered.landscape_namespace(), name)).await?;
+        let stage = self.pushes.store.get(&Key::<Stage>::new(rendered.landscape_namespace(), name)).await?;
         let Some(stage) = stage else { return Ok(Standing::Failed(format!("Stage {name} was deleted"))) };
         if let Some(failure) = &self.failure {
             return Ok(way_back(&stage, self.vector, failure, is_first));
@@ -137,7 +136,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Returns the state of a vector that is being activated. `progress` is the message of the Stage's condition `Ready`.
-    async fn activation(&self, name: &str, stage: &DeliveredStage, progress: &str) -> Standing {
+    async fn activation(&self, name: &str, stage: &Stage, progress: &str) -> Standing {
         let project = self.pushes.project;
         let side_by_side = stage.condition(SIDE_BY_SIDE);
         let is_settling = side_by_side.is_some_and(|step| step.reason == ReleaseStep::Settling.as_str());
@@ -192,8 +191,11 @@ impl<'a> Follower<'a> {
     /// Fails, unless services take turns, and `later` was made from this vector after that had served (D158).
     async fn overtaken(&self, later: &str, stage: &str, is_first: bool) -> Result<Standing, StoreError> {
         let vector = self.vector;
-        let template =
-            self.pushes.store.get(&Key::<PushedTemplate>::new(self.pushes.project, &self.pushes.template)).await?;
+        let template = self
+            .pushes
+            .store
+            .get(&Key::<Strict<VectorTemplate>>::new(self.pushes.project, &self.pushes.template))
+            .await?;
         let origins = Origins::new(template.and_then(|it| it.status.clone()).unwrap_or_default().origins);
         if origins.of(later).is_some_and(|origin| origin.remembers) && origins.descends(later, vector) {
             return Ok(if is_first {
@@ -267,7 +269,7 @@ fn successor<'a>(chain: &'a Chain, stage: &StageOverview, vector: &str, is_first
 }
 
 /// Has `vector` move while the application returns after its `failure`, and then fail with how the return has ended.
-fn way_back(stage: &DeliveredStage, vector: &str, failure: &str, is_first: bool) -> Standing {
+fn way_back(stage: &Stage, vector: &str, failure: &str, is_first: bool) -> Standing {
     if stage.spec.vector != vector {
         return Standing::Failed(format!("{failure}; the stage has gone on to {}", stage.spec.vector));
     }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
-use konfidence_types::delivery::DeliveredStage;
-use konfidence_types::pushes::{Origin, PushedTemplate};
-use konfidence_types::{SourceKind, VectorPromotion};
+use konfidence_types::pushes::Origin;
+use konfidence_types::{SourceKind, Stage, VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -15,8 +14,8 @@ use crate::application::services::{Origins, hotfix_version};
 use crate::policy::{self, StageName};
 use crate::project::ProjectError;
 use crate::project::guards::Risk;
-use crate::promotion::{Phase, split_vector};
-use crate::store::{Key, Query, StoreError};
+use crate::promotion::{Asked, Phase, split_vector};
+use crate::store::{Key, Query, StoreError, Strict};
 
 impl Pushes<'_> {
     /// Finds the VectorTemplate whose vectors reach the stage `name`, directly or through earlier stages. Returns a
@@ -24,7 +23,7 @@ impl Pushes<'_> {
     ///
     /// # Errors
     /// Fails if no chain of flows leads to the stage from a template that `konfidence push` publishes to.
-    pub async fn reaching(self, name: &str) -> Result<(Self, Key<DeliveredStage>), PushesError> {
+    pub async fn reaching(self, name: &str) -> Result<(Self, Key<Stage>), PushesError> {
         let flows = self.flows().await?;
         let flow_into = |stage: &str| flows.iter().find(|flow| flow.spec.target.name == stage);
         let upstream = std::iter::successors(flow_into(name), |flow| flow_into(&flow.spec.source.name));
@@ -44,7 +43,7 @@ impl Pushes<'_> {
     /// Returns the recorded provenance (commit, user and CI run) of the project's pushed vectors, from all templates
     /// that `konfidence push` publishes to.
     pub async fn all_origins(&self) -> Result<Vec<Origin>, StoreError> {
-        let templates = self.store.list(&Query::<PushedTemplate>::within(self.project)).await?.items;
+        let templates = self.store.list(&Query::<Strict<VectorTemplate>>::within(self.project)).await?.items;
         let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
         Ok(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect())
     }
@@ -88,32 +87,13 @@ impl Pushes<'_> {
         }
         let flow = Key::new(self.project, self.flow_into(name).await?);
         let reason = format!("hotfix of {}", origin.base);
-        Ok(self.promotions.promote_as(&flow, &origin.vector, by, Some(&reason), &|_| true).await?)
+        Ok(self.promotions.promote(&flow, &origin.vector, Asked::by(by).comment(&reason)).await?)
     }
 
     async fn live_promotions(&self, stage: &StageName) -> Result<Vec<Arc<VectorPromotion>>, StoreError> {
         let mut all = self.store.list(&Query::<VectorPromotion>::within(self.project)).await?.items;
         all.retain(|it| StageName::target_of(it) == *stage && !Phase::of_promotion(it).is_terminal());
         Ok(all)
-    }
-
-    /// Checks that approving the promotion `name` with `comment` would not accidentally undo a hotfix or newer changes.
-    /// This method does not approve the promotion.
-    ///
-    /// # Errors
-    /// [`PushesError::Refused`] if the promotion would undo a hotfix that `comment` does not mention, or if the
-    /// promotion is a hotfix built on a vector that the stage no longer runs. Other reasons to refuse the approval,
-    /// such as a promotion that has ended, are not checked here.
-    pub async fn check_hotfixes(&self, name: &str, comment: &str) -> Result<(), PushesError> {
-        let key = Key::<VectorPromotion>::new(self.project, name);
-        let Some(promotion) = self.store.get(&key).await? else { return Ok(()) };
-        let refusal = match self.hotfix_at_stake(&promotion).await {
-            Ok(risk) => Risk::refusal(risk.as_slice(), &key, comment),
-            Err(ProjectError::Store(error)) => return Err(error.into()),
-            Err(ProjectError::Policy(refusal)) => return Err(refusal.into()),
-            Err(refusal) => Some(refusal),
-        };
-        refusal.map_or(Ok(()), |refusal| Err(PushesError::Refused(refusal.to_string())))
     }
 
     /// Returns the hotfixes that the vector of `promotion` is not known to have.

@@ -14,10 +14,9 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::policy::StagePolicy;
-use konfidence_types::pushes::{Origin, PushedTemplate};
-use konfidence_types::{Conditions, StageReason, VectorPromotion, VectorPromotionConfig};
+use konfidence_types::pushes::Origin;
+use konfidence_types::{Conditions, Stage, StageReason, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 pub use self::following::{Follower, Standing};
 pub use self::publishing::{Publication, Snapshot};
@@ -30,12 +29,12 @@ use crate::application::{ApplicationError, PushError, RenderedStage};
 use crate::kernel::{Classified, Reconciler, RefusalClass, domain_store};
 use crate::policy::{self, Policies, StageName};
 use crate::promotion::{self, Promotions, requires_approval};
-use crate::store::{Key, Query, StoreError};
+use crate::store::{Key, Query, StoreError, Strict};
 
 domain_store! {
     /// A store for the resource kinds that a push accesses directly, rather than through the reconcilers for promotions
     /// and policies.
-    pub trait PushStore: PushedTemplate, DeliveredStage, VectorPromotion, VectorPromotionConfig, StagePolicy
+    pub trait PushStore: Strict<VectorTemplate>, Stage, VectorPromotion, VectorPromotionConfig, StagePolicy
 }
 
 /// A client for the individual steps of pushing an application to one project, such as waiting for earlier pushes, and
@@ -170,7 +169,7 @@ impl<'a> Pushes<'a> {
         stage: &RenderedStage,
         vector: &str,
     ) -> Result<Option<(String, bool)>, StoreError> {
-        let key = Key::<DeliveredStage>::new(stage.landscape_namespace(), stage.name());
+        let key = Key::<Stage>::new(stage.landscape_namespace(), stage.name());
         let Some(stored) = self.store.get(&key).await? else { return Ok(None) };
         let ready = stored.condition(READY).filter(|it| it.observed_generation == stored.metadata.generation);
         let reason = ready.and_then(|ready| ready.reason.parse().ok());
@@ -221,7 +220,7 @@ impl<'a> Pushes<'a> {
 }
 
 /// Returns the vector that a Stage serves. Empty: none.
-fn active_vector(stage: &DeliveredStage) -> &str {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+fn active_vector(stage: &Stage) -> &str {
+    let active = stage.active();
     active.map_or("", |active| &active.vector)
 }

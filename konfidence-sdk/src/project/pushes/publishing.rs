@@ -4,28 +4,27 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::delivery::DeliveredStage;
-use konfidence_types::pushes::{MAX_ORIGINS, Origin, PushedTemplate, PushedTemplateStatus};
-use konfidence_types::{SourceRef, Stage, VectorPromotion, extension};
+use konfidence_types::pushes::{MAX_ORIGINS, Origin};
+use konfidence_types::{SourceRef, Stage, VectorPromotion, VectorTemplate, VectorTemplateStatus, extension};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::{Pushes, PushesError, active_vector};
 use crate::application::services::{Move, Origins, Turn, has_ended};
 use crate::policy::StageName;
-use crate::store::{Key, Patch, Query, StoreError, Version};
+use crate::store::{Key, Patch, Query, StoreError, Strict, Version};
 
 /// The state of a project's VectorTemplate and first Stage, as read by one call of [`Pushes::look`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Snapshot {
     /// The status of the VectorTemplate, which includes the latest vector and the queue of waiting pushes.
-    pub status: PushedTemplateStatus,
+    pub status: VectorTemplateStatus,
     /// The first stage's active vector, or an empty string if that stage has no active vector yet.
     pub active: String,
     /// The Stage object of the first stage, which receives pushed vectors directly from the template.
-    pub stage: Arc<DeliveredStage>,
-    template: Arc<PushedTemplate>,
+    pub stage: Arc<Stage>,
+    template: Arc<Strict<VectorTemplate>>,
 }
 
 /// The result of [`Pushes::publish`].
@@ -43,7 +42,7 @@ pub enum Publication {
 
 impl Pushes<'_> {
     /// Returns the key of the first stage, which is the target of the flow that starts from the project's template.
-    pub async fn first_stage(&self) -> Result<Key<DeliveredStage>, PushesError> {
+    pub async fn first_stage(&self) -> Result<Key<Stage>, PushesError> {
         let flows = self.flows().await?;
         let first = flows.iter().find(|flow| flow.spec.source == SourceRef::template(&self.template));
         let name = &first.ok_or(PushesError::NoApplication)?.spec.target.name;
@@ -51,9 +50,9 @@ impl Pushes<'_> {
         Ok(Key::new(stage.namespace().unwrap_or_default(), name))
     }
 
-    pub(super) async fn template(&self) -> Result<Arc<PushedTemplate>, PushesError> {
+    pub(super) async fn template(&self) -> Result<Arc<Strict<VectorTemplate>>, PushesError> {
         self.store
-            .get(&Key::<PushedTemplate>::new(self.project, &self.template))
+            .get(&Key::<Strict<VectorTemplate>>::new(self.project, &self.template))
             .await?
             .ok_or(PushesError::NoApplication)
     }
@@ -61,7 +60,7 @@ impl Pushes<'_> {
     /// Reads the current state of the project's template and of the stage `first`.
     ///
     /// The template is read first, so the returned Stage is never older than the template's latest vector.
-    pub async fn look(&self, first: &Key<DeliveredStage>) -> Result<Snapshot, PushesError> {
+    pub async fn look(&self, first: &Key<Stage>) -> Result<Snapshot, PushesError> {
         let template = self.template().await?;
         let stage = self.store.get(first).await?.ok_or_else(|| PushesError::StageDeleted(first.to_string()))?;
         Ok(Snapshot {
@@ -83,7 +82,7 @@ impl Pushes<'_> {
         snapshot: &Snapshot,
         now: Timestamp,
     ) -> Result<(Move, bool), StoreError> {
-        let latest = &snapshot.status.latest_vector;
+        let latest = snapshot.status.latest();
         let mut promotions = Vec::new();
         if snapshot.stage.spec.vector != *latest {
             promotions = self.store.list(&Query::<VectorPromotion>::within(self.project)).await?.items;
@@ -101,7 +100,7 @@ impl Pushes<'_> {
     }
 
     /// Writes the status of `template` as it was read, and returns whether it was still so.
-    pub(super) async fn write(&self, template: &PushedTemplate, status: Value) -> Result<bool, StoreError> {
+    pub(super) async fn write(&self, template: &Strict<VectorTemplate>, status: Value) -> Result<bool, StoreError> {
         let patch = Patch::new(Version::of(template), json!({"status": status}));
         match self.store.patch_status(&Key::of(template), &patch).await {
             Err(StoreError::Conflict { .. }) => Ok(false),
@@ -152,10 +151,10 @@ impl Pushes<'_> {
         }
         loop {
             let status = template.status.clone().unwrap_or_default();
-            let Some(mut next) = turn.publication(&status, &snapshot.status.latest_vector, origin) else {
-                return Ok(Publication::Overtaken(status.latest_vector));
+            let Some(mut next) = turn.publication(&status, snapshot.status.latest(), origin) else {
+                return Ok(Publication::Overtaken(status.latest().into()));
             };
-            let is_new = status.latest_vector != origin.vector;
+            let is_new = status.latest() != origin.vector;
             next.origins = self.pruned(next.origins).await;
             let mut fields =
                 json!({"latestVector": next.latest_vector, "origins": next.origins, "waiting": next.waiting});
@@ -182,8 +181,8 @@ impl Snapshot {
     /// manifests must also wait for earlier pushes, as a push of images alone does.
     pub fn is_shared(&self) -> bool {
         let origins = self.origins();
-        let remembers = |vector: &String| origins.of(vector).is_some_and(|origin| origin.remembers);
-        remembers(&self.active) || remembers(&self.status.latest_vector) || !self.status.waiting.is_empty()
+        let remembers = |vector: &str| origins.of(vector).is_some_and(|origin| origin.remembers);
+        remembers(&self.active) || remembers(self.status.latest()) || !self.status.waiting.is_empty()
     }
 
     /// Returns whether the template's latest vector is the active vector with exactly these `images` replaced.
@@ -192,7 +191,7 @@ impl Snapshot {
     pub fn has_latest_of(&self, images: &[(String, String)]) -> bool {
         let own: BTreeSet<_> = images.iter().map(|(_, image)| image).collect();
         let is_own = |it: &Origin| it.composed && it.base == self.active && own == it.images.values().collect();
-        self.origins().of(&self.status.latest_vector).is_some_and(is_own)
+        self.origins().of(self.status.latest()).is_some_and(is_own)
     }
 
     /// Returns a message for each change from the previous push that the new vector, described by `own`, leaves out.
@@ -200,8 +199,8 @@ impl Snapshot {
     /// A push builds on the first stage's active vector. So if the template's latest vector never became active, the
     /// changes in that vector are not carried over.
     pub fn left_out(&self, own: &Origin) -> Vec<String> {
-        let latest = &self.status.latest_vector;
-        if [&self.active, &own.vector, &String::new()].contains(&latest) {
+        let latest = self.status.latest();
+        if [&*self.active, &own.vector, ""].contains(&latest) {
             return Vec::new();
         }
         let origins = self.origins();

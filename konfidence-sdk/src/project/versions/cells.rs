@@ -155,7 +155,7 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
             Versions::in_name(&stage.spec.vector).unwrap_or_else(|| Versions::from_iter([(stage.name_any(), UNREAD)]));
         return asked.iter().map(|(name, version)| (name.into(), cell(version, State::Unknown))).collect();
     };
-    let active = stage.status.as_ref().and_then(|status| Some(&status.active.as_ref()?.vector));
+    let active = stage.active().map(|active| &active.vector);
     let failing_before = active.and_then(|active| ledger.entry(active)?.failing.as_ref());
     let active = active.and_then(|active| ledger.versions(active));
     let state = state_in_git(landscape_stage, &entry.vector, entry.failing.is_some());
@@ -197,8 +197,7 @@ fn state_in_git(landscape_stage: &LandscapeStage, vector: &str, is_failing: bool
     let stage = &*landscape_stage.stage;
     let Some(ready) = reported(stage, READY).filter(|ready| ready.status != "Unknown") else { return State::Unknown };
     let is_wanted = stage.spec.vector == vector;
-    let has_run =
-        stage.status.as_ref().and_then(|status| status.active.as_ref()).is_some_and(|active| active.vector == vector);
+    let has_run = stage.active().is_some_and(|active| active.vector == vector);
     match Abort::of(stage, vector).filter(|_| !has_run) {
         _ if edit(stage).is_some() => State::Running,
         Some(abort) if !abort.by.is_empty() => State::Aborted,

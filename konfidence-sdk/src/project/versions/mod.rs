@@ -50,8 +50,6 @@ pub mod internal {
     pub use super::notes::summary;
     pub use super::rollbacks::{RollbackState, way_on};
     pub use super::table::{hide_settled_apps, table};
-    /// The former name of `LandscapeStage`, kept for compatibility.
-    pub use crate::git::project::internal::LandscapeStage as Placed;
     pub use crate::git::project::internal::{LandscapeStage, review};
 
     /// Searches the git history recorded on an app's Stage, and returns the vectors in which some component has

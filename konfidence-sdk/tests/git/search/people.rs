@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::policy::OverrideFor;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
 use konfidence_sdk::project::{ProjectError, Request};
 use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::promotion::RollbackRequest;
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::policy::Author;
 use konfidence_sdk::types::{GoDuration, TargetRef, VectorPromotion};
@@ -141,8 +143,15 @@ impl World {
         let promotion = rollback.and_then(|rollback| self.promotion(&rollback.promotion));
         let (stage, author) = (Self::stage("prod"), Author::new("gina", Vec::new()));
         let (gates, day) = (["holidays".to_owned()], GoDuration::from_secs(24 * 3600));
-        ready(self.policies().override_gates(&stage, promotion.as_deref(), &gates, day, &author, "an incident"))
-            .map_err(|_| "a gatekeeper cannot override the freeze")?;
+        ready(self.policies().override_gates(
+            &stage,
+            promotion.as_deref().map_or(OverrideFor::Stage(None), OverrideFor::Promotion),
+            &gates,
+            day,
+            &author,
+            "an incident",
+        ))
+        .map_err(|_| "a gatekeeper cannot override the freeze")?;
         self.facts().overrides.insert(("prod".into(), version));
         Ok(true)
     }
@@ -155,7 +164,9 @@ impl World {
         }
         let promotions = Promotions::over(self.store.clone()).with_clock(self.clock.clone());
         let target = TargetRef::stage(stage, "cart");
-        let promotion = ready(promotions.roll_back("shop", &target, None, "anna", "too slow")).ok()?;
+        let promotion = ready(promotions.roll_back("shop", &target, &RollbackRequest::default(), "anna", "too slow"))
+            .ok()?
+            .promotion;
         _ = ready(self.project().approve(promotion.metadata.name.as_ref()?, &request));
         Some((*promotion).clone())
     }

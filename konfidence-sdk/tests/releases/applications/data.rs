@@ -40,7 +40,7 @@ fn edit(landscape: &mut Landscape, edits: &[(&str, &str)]) {
 fn accept(landscape: &mut Landscape) -> Vec<String> {
     let message = landscape.ready();
     let hash = &message.split_once("--accept ").unwrap().1[..8];
-    block_on(landscape.world.policies.retry_accepting(&prod(), None, hash, "anna")).unwrap();
+    block_on(landscape.world.policies.retry_rollout(&prod(), None, Some(hash), "anna")).unwrap();
     landscape.wait(60)
 }
 
@@ -91,7 +91,7 @@ fn d73_an_acceptance_counts_for_its_findings_and_a_rollback_needs_none() {
     edit(&mut landscape, &[("name: db}", "name: pg}")]);
     landscape.push(2, MIGRATING);
     assert_has(&landscape.ready(), "StatefulSet pg replaces StatefulSet db, and shares its PVC data");
-    assert!(block_on(landscape.world.policies.retry_accepting(&prod(), None, "bbbbbbbb", "anna")).is_err());
+    assert!(block_on(landscape.world.policies.retry_rollout(&prod(), None, Some("bbbbbbbb"), "anna")).is_err());
     landscape.cluster.state().objects.get_mut("StatefulSet db").unwrap()["spec"]["template"]["spec"]["containers"][0]
         ["image"] = "postgres:17".into();
     assert_eq!(accept(&mut landscape), NOTHING, "another finding has come up since");

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::application::Object as Rendered;
+use konfidence_sdk::application::format::{ARTIFACT, CONFIG};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::deployer::VectorSource;
-use konfidence_sdk::registry::application::{ARTIFACT, CONFIG};
 use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
 use konfidence_sdk::sim::internal::flux::{self, Outcome};

@@ -18,7 +18,9 @@ fn pushed(version: u32) -> String {
 
 /// Returns the code of the refusal.
 fn accept(world: &World, hash: &str) -> Result<(), &'static str> {
-    block_on(world.policies.retry_accepting(&prod(), None, hash, "anna")).map(drop).map_err(|refusal| refusal.code())
+    block_on(world.policies.retry_rollout(&prod(), None, Some(hash), "anna"))
+        .map(drop)
+        .map_err(|refusal| refusal.code())
 }
 
 fn annotation(landscape: &Landscape, name: &str) -> Value {

@@ -19,7 +19,7 @@ fn l28_the_agent_aborts_on_its_own_reading_and_the_overview_has_that() {
     canary(&mut world, "0");
     world.live(60);
     assert_eq!((world.state(), world.rollout().checks[0].points.is_empty()), ((1, 2, 10), false));
-    // A hub of an earlier release sets no limit on the share.
+    // Without this annotation, no limit ends the share.
     world.down.extend(HUB);
     world.write::<Stage>("prod", yaml("metadata: {annotations: {konfidence.cloud/attended: null}}"));
     world.answer(prometheus(|_| "1"));

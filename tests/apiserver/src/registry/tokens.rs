@@ -33,6 +33,7 @@ pub(super) struct Service {
 impl Service {
     pub(super) fn start(identity: Identity, has_tls: bool) -> io::Result<Self> {
         let key = PrivatePkcs8KeyDer::from(identity.key.serialize_der()).into();
+        #[expect(deprecated, reason = "kube uses ring too, and the other provider would add a second library in C")]
         let tls = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .and_then(|it| it.with_no_client_auth().with_single_cert(vec![identity.certificate.der().clone()], key));

@@ -55,6 +55,7 @@ async fn install_webhook(fleet: &Fleet, open: Arc<AtomicBool>) {
     };
     let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let key = identity.signing_key.serialize_der().try_into().unwrap();
+    #[expect(deprecated, reason = "it takes ring, which is the only provider here")]
     let tls = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![identity.cert.der().clone()], key);
     let listener = TlsListener(TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(tls.unwrap()).into());
     let url = format!("https://{}", listener.local_addr().unwrap());

@@ -27,15 +27,14 @@ use konfidence_sdk::delivery::{Delivery, Settings};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::kernel::{Domain, Observer, Reconciler, Report, Runner, StoreOver, Task, WatchOver};
 use konfidence_sdk::policy::{Policies, StageName};
-use konfidence_sdk::project::{Project, Releases};
+use konfidence_sdk::project::{Project, Request};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::registry::{MemoryRegistry, RegistryError};
 use konfidence_sdk::sim::internal::fixture::{NamedObjects, condition_of, text};
 use konfidence_sdk::sim::internal::flux::{self as stand_in, Outcome};
 use konfidence_sdk::store::{Key, MemoryStore, Namespace, Object};
-use konfidence_types::delivery::{APPLICATION_TYPE, DeliveredStage, DeploymentTarget, EndpointSlice, Service};
+use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget, EndpointSlice, Service};
 use konfidence_types::deployer::{COPY_LABEL, Deployment, HelmRelease, Kustomization, OciRepository};
-use konfidence_types::policy::Author;
 use konfidence_types::{SourceRef, TargetRef, VectorTemplate};
 use serde_json::{Value, json};
 
@@ -358,7 +357,7 @@ impl Simulated {
     pub fn accept(&self) {
         let ready = text(&condition_of(&self.status().0, "Ready")["message"]).to_owned();
         let hash = &ready.split_once("--accept ").unwrap().1[..8];
-        block_on(self.policies().retry_accepting(&stage_name(), None, hash, "anna")).unwrap();
+        block_on(self.policies().retry_rollout(&stage_name(), None, Some(hash), "anna")).unwrap();
     }
 
     /// Lets this many seconds pass.
@@ -390,7 +389,7 @@ impl Simulated {
     pub fn explain(&self) -> String {
         let delivery = Delivery::new(Settings::default());
         let delivery = Reconciler::over(delivery, self.store.clone(), Arc::new(self.clock.clone()), Arc::new(NoEvents));
-        let stage: DeliveredStage = serde_json::from_value(self.status().0).unwrap();
+        let stage: konfidence_types::Stage = serde_json::from_value(self.status().0).unwrap();
         block_on(delivery.explain_affected(&stage)).unwrap().to_string()
     }
 
@@ -412,7 +411,7 @@ impl Simulated {
         let version = self.around().pushed.last().map_or(0, |app| app.version);
         let progress = self.status().progress_of(version);
         let Progress::Stopped(hash) = progress else { return progress };
-        block_on(self.policies().retry_accepting(&stage_name(), None, &hash, "anna")).unwrap();
+        block_on(self.policies().retry_rollout(&stage_name(), None, Some(&hash), "anna")).unwrap();
         Progress::UnderWay
     }
 }
@@ -450,9 +449,9 @@ impl Stage for Simulated {
 
     fn roll_back(&mut self) {
         let before = self.status().active();
-        let author = Author::new("anna", Vec::new());
-        block_on(Releases::new(&self.promotions(), &self.policies()).roll_back(&stage_name(), None, &author, "slow"))
-            .unwrap();
+        let (project, stage) =
+            (Project::open(self.store.clone(), PROJECT).with_clock(Arc::new(self.clock.clone())), stage_name());
+        block_on(project.roll_back(&stage.landscape, &stage.name, None, &Request::by("anna").comment("slow"))).unwrap();
         self.run_until(|stage| stage.status().active() != before);
     }
 

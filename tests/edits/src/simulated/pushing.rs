@@ -10,7 +10,8 @@ use futures::FutureExt;
 use futures::executor::block_on;
 use konfidence_sdk::application::chart::{Folder, Rendering};
 use konfidence_sdk::application::{Config, Object, RenderedStage, Unpinned, format, parse_image};
-use konfidence_sdk::project::operations::{Operations, PushHost, PushRequest};
+use konfidence_sdk::project::Project;
+use konfidence_sdk::project::operations::{PushHost, PushRequest};
 use konfidence_sdk::project::pushes::PushesError;
 use konfidence_sdk::registry::{Digest, Keyring, Logins, MemoryRegistry, Registry, RegistryExt};
 use serde_json::{Value, json};
@@ -55,10 +56,10 @@ pub(super) fn push_again(app: &App, stage: &mut Simulated) {
     let mut request = PushRequest::default();
     (request.files, request.version) = (Some((config, vec![rendered])), Some(app.version.to_string()));
     let (store, registry) = (stage.store.clone(), stage.registry.clone());
-    let operations = Operations::new(&store, stage.promotions(), stage.policies(), PROJECT);
+    let project = Project::open(store, PROJECT).with_clock(std::sync::Arc::new(stage.clock.clone()));
     let job = Job(stage.into(), registry, Keyring::default());
     // The stage has an executor of its own, and those do not nest.
-    let mut pushing = Box::pin(operations.push(&request, &job));
+    let mut pushing = Box::pin(project.push(&request, &job));
     std::iter::repeat_with(|| (&mut pushing).now_or_never()).flatten().next().unwrap().unwrap();
 }
 

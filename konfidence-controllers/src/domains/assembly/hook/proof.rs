@@ -23,7 +23,7 @@ pub(super) fn has_token(headers: &HeaderMap, uri: &Uri, token: &str) -> bool {
 /// Returns the HMAC that a request claims, which is in hex after an optional name such as `sha256=`.
 pub(super) fn signature(headers: &HeaderMap) -> Option<Vec<u8>> {
     let hex = SIGNATURES.iter().find_map(|name| headers.get(*name))?.to_str().ok()?.rsplit('=').next()?;
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect()
+    hex::decode(hex).ok()
 }
 
 pub(super) fn is_signed(body: &[u8], signature: &[u8], token: &str) -> bool {

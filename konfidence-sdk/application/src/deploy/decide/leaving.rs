@@ -6,7 +6,7 @@ use konfidence_sdk_core::internal::deployers::{STYLE, spec};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Key, ObjectRef, Version};
 use konfidence_types::Stage;
-use konfidence_types::delivery::{APPLICATION_TYPE, DeliveredStage, DeploymentTargetSpec};
+use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTargetSpec};
 use konfidence_types::deployer::DeployerEvent::ApplicationLeftRunning;
 use konfidence_types::deployer::Workload;
 
@@ -69,7 +69,7 @@ fn restore_own_routes(record: &mut Record, kind: WorkloadKind, object: &Workload
 }
 
 /// Returns the warning that an application has outlived its Stage, with the command that hands it back (D30).
-fn left_running(key: &Key<DeliveredStage>) -> Event {
+fn left_running(key: &Key<Stage>) -> Event {
     let command = format!("konfidence detach stage/{} -n {}", key.name(), key.namespace());
     let note = format!(
         "the Stage is gone, and its application keeps running; `{command}` hands it to plain Helm or kubectl, which can then remove it"

@@ -70,7 +70,7 @@ impl<'a> Change<'a> {
 
     /// Returns whether the Stage's active vector has the stage's route.
     fn is_route_active(&self) -> bool {
-        let active = self.view.stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+        let active = self.view.stage.active();
         active.is_some_and(|active| !active.rules.is_empty())
     }
 

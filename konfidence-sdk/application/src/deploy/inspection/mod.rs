@@ -16,7 +16,7 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::registry::Reference;
 use konfidence_sdk_core::store::Key;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 use konfidence_types::deployer::COPY_LABEL;
 
 use super::live::{
@@ -34,7 +34,7 @@ use crate::object::{Kind, Object, Owner, Ownership, Store};
 pub struct Inspect {
     /// Tells the attempt from every other.
     pub(super) attempt: String,
-    pub(super) stage: Key<DeliveredStage>,
+    pub(super) stage: Key<Stage>,
     pub(super) project: String,
     pub(super) wanted: Release,
     /// The installed vector, and then the active one if the record lacks its contents, each with its id.

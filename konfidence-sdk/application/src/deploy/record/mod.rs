@@ -2,7 +2,7 @@
 //!
 //! | modules | hold |
 //! |---|---|
-//! | `upgrade` | the reading of a record that an earlier release has written |
+//! | `migrate` | the reading of a record that an earlier release has written |
 //! | `attempt` `returning` `installation` `copy` `drift` | the state of a release and of a return; what Flux is to apply in place, and side by side; what people have changed |
 //! | `release` | one vector |
 //! | `contents` | what is remembered of its objects |
@@ -12,16 +12,16 @@ mod contents;
 mod copy;
 mod drift;
 mod installation;
+mod migrate;
 mod release;
 mod returning;
-mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::store::Key;
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::Stage;
 use konfidence_types::delivery::label::STAGE_NAME;
 use konfidence_types::deployer::APPLICATION_MANAGER;
 use konfidence_types::label::MANAGED_BY;
@@ -152,14 +152,14 @@ impl Record {
     }
 
     /// Returns the Stage whose record `map` is, if it is one.
-    pub(super) fn stage_of(map: &ConfigMap) -> Option<Key<DeliveredStage>> {
+    pub(super) fn stage_of(map: &ConfigMap) -> Option<Key<Stage>> {
         map.labels().get(MANAGED_BY).filter(|manager| *manager == APPLICATION_MANAGER)?;
         Some(Key::new(map.metadata.name.as_deref()?.strip_suffix(SUFFIX)?, map.labels().get(STAGE_NAME)?))
     }
 
     pub(super) fn parse(map: &ConfigMap) -> Option<Self> {
         let stored = serde_json::from_str(map.data.as_ref()?.get(DATA_KEY)?).ok()?;
-        let record = Self::deserialize(upgrade::to_present_format(stored)?).ok()?;
+        let record = Self::deserialize(migrate::to_present_format(stored)?).ok()?;
         record.named().iter().all(|id| record.releases.contains_key(id)).then_some(record)
     }
 
@@ -176,7 +176,7 @@ impl Record {
             ..ObjectMeta::default()
         };
         let mut stored = serde_json::to_value(self).unwrap_or_default();
-        stored["format"] = upgrade::FORMAT.into();
+        stored["format"] = migrate::FORMAT.into();
         let data = [(DATA_KEY.into(), stored.to_string())].into();
         ConfigMap { metadata, data: Some(data), ..ConfigMap::default() }
     }

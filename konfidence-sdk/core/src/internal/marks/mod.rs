@@ -341,14 +341,14 @@ pub fn wanted_generation(stage: &impl Resource, vector: &str, active: Option<(&s
 
 /// Returns the [`wanted_generation`] of `stage`.
 pub fn wanted_generation_of(stage: &Stage) -> i64 {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.active();
     wanted_generation(stage, &stage.spec.vector, active.map(|it| (&*it.vector, it.stage_generation)))
 }
 
 /// Returns whether the vector that `stage` asks for is its active one. A vector that a Stage asks for anew is not, even if
 /// it was active before, unless the Stage has returned to it after an abort.
 pub fn is_active(stage: &Stage) -> bool {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.active();
     active.is_some_and(|it| it.vector == stage.spec.vector && it.stage_generation == wanted_generation_of(stage))
 }
 

@@ -34,7 +34,7 @@ pub fn activated(stage: &impl Resource, vector: &str, is_active: bool) -> Vec<St
     all
 }
 
-/// Returns when a candidate loses its share unless the hub attends to it again. A hub of an earlier release sets no such limit.
+/// Returns when a candidate loses its share unless the hub attends to it again.
 pub fn end_of_share(stage: &impl Resource) -> Option<Timestamp> {
     Some(after(stage.value(&ATTENDED)?, SHARE_LASTS))
 }

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{Reading, Run};
 use crate::outgoing::{Destination, NoResponse, Outgoing, Request, Response};
+use crate::text::decode_lossy;
 
 /// Returns the verdict on one series of requests, or why there is none.
 pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpCheck) -> Result<Reading, String> {
@@ -55,12 +56,12 @@ fn fault_of_body(run: &Run, check: &HttpCheck, response: &Response) -> Option<St
         return None;
     }
     let Some(body) = &response.body else { return Some("answered with more than 1 MiB, which is not searched".into()) };
-    let body = String::from_utf8_lossy(body);
+    let body = decode_lossy(body);
     if let Some(wanted) = check.contains.as_ref().map(|it| run.fill(it)).filter(|wanted| !body.contains(wanted)) {
         return Some(format!("answered without the text {wanted:?}"));
     }
     let wanted = check.json.as_ref()?;
-    let Ok(document) = serde_json::from_str::<Value>(body.trim_start_matches('\u{feff}')) else {
+    let Ok(document) = serde_json::from_str::<Value>(&body) else {
         return Some("answered with a body that is not JSON".into());
     };
     // 1 and 1.0 are the same number.

@@ -114,8 +114,7 @@ impl Rules<'_> {
     /// Moves a vector that is not active through its steps, and allows it their traffic.
     fn lead_to_commit(&mut self, draft: &mut Draft, digest: String) -> Checked {
         let view = self.view;
-        let is_restored =
-            view.active_vector().is_none() && view.stage.value(&VERIFIED).as_deref() == Some(view.vector());
+        let is_restored = !view.has_served() && view.stage.value(&VERIFIED).as_deref() == Some(view.vector());
         let gates = if is_restored { Vec::new() } else { self.gates.of_traffic() };
         let skipped = self.gates.skipped_steps();
         // L12: a Stage that is resumed asks anew for the vector that has never stopped serving.

@@ -1,6 +1,7 @@
 //! The watch: the checks that go on after a vector has become active (G53, G54).
 
 use konfidence_types::condition_type::{READY, SERVING};
+use konfidence_types::delivery::ActiveVector;
 use konfidence_types::git::{RELEASE_FAILED, UNREADY};
 use konfidence_types::policy::Outcome;
 use konfidence_types::{Condition, ServingReason, Stage, StageReason, condition};
@@ -72,7 +73,7 @@ impl Rules<'_> {
             return;
         };
         if !progress.is_watched {
-            progress.enter_next(view.active_vector().map_or(self.now, |active| active.activated_at.0));
+            progress.enter_next(view.active_vector().and_then(ActiveVector::since).unwrap_or(self.now));
             progress.is_watched = true;
         }
         let Some(run) = view.run() else { return };

@@ -18,13 +18,8 @@ use crate::policy::{Policies, StageName};
 use crate::store::{Key, ObjectRef, Patch, StoreError};
 
 impl Reconciler<Policies> {
-    /// Retries the aborted vector of a Stage as [`retry_rollout`](Self::retry_rollout) does. The same write accepts, for that
-    /// vector alone, the findings whose `hash` the abort names. On a cluster `by` has to be the caller, and an approver.
-    ///
-    /// # Errors
-    ///
-    /// Those of `retry_rollout`, and a [`Refusal`] if `hash` is malformed or not that of the stop, or the Stage has no pushed application.
-    pub async fn retry_accepting(
+    /// Retries the aborted vector of a Stage. The same write accepts, for that vector alone, the findings with this `hash`.
+    pub(super) async fn retry_accepting(
         &self,
         stage: &StageName,
         vector: Option<&str>,
@@ -104,7 +99,7 @@ impl Reconciler<Policies> {
             let view = self.view(stage).await?;
             let is_stored = view.stage.value(&ACCEPTED).as_ref() == Some(&acceptance);
             let is_retry = is_aborted(&view, vector);
-            if view.active_vector().is_some() || (is_stored && !is_retry) {
+            if view.has_served() || (is_stored && !is_retry) {
                 return Ok(Ok(Edited { object: view.stage, changed: false }));
             }
             if is_retry {

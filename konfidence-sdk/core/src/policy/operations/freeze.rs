@@ -82,23 +82,13 @@ impl Reconciler<Policies> {
         .await
     }
 
-    /// Lifts the policy that [`freeze`](Self::freeze) has created for `target`.
+    /// Lifts the policy that [`freeze`](Self::freeze) has created for `target`, as [`lift`](Self::lift) does.
     ///
     /// # Errors
     ///
     /// A [`Refusal`] if there is none.
-    pub async fn unfreeze(&self, project: &str, target: &PolicyTarget) -> Result<Arc<StagePolicy>, Refusal> {
-        self.unfreeze_as(project, target, "").await
-    }
-
-    /// Like [`unfreeze`](Self::unfreeze), and records `by` as [`lift_as`](Self::lift_as) does.
-    pub async fn unfreeze_as(
-        &self,
-        project: &str,
-        target: &PolicyTarget,
-        by: &str,
-    ) -> Result<Arc<StagePolicy>, Refusal> {
-        self.lift_as(&Key::new(project, name_of(target)), by).await.map_err(|refusal| match refusal {
+    pub async fn unfreeze(&self, project: &str, target: &PolicyTarget, by: &str) -> Result<Arc<StagePolicy>, Refusal> {
+        self.lift(&Key::new(project, name_of(target)), by).await.map_err(|refusal| match refusal {
             Refusal::Rule { .. } => refused(
                 "NotFrozen",
                 format!("there is no emergency stop {}: `konfidence get policies` shows those of stages and landscapes, and a freeze in another policy ends when you edit that", name_of(target)),
@@ -108,17 +98,13 @@ impl Reconciler<Policies> {
     }
 
     /// Has the controller remove the marks of a policy, and then the policy. One that was deleted is created again for that, so
-    /// lifting needs the right to write policies.
+    /// lifting needs the right to write policies. `by` is recorded for the histories of the Stages. On a cluster it has to be
+    /// the caller, or empty.
     ///
     /// # Errors
     ///
     /// A [`Refusal`] if neither it nor a mark of it exists.
-    pub async fn lift(&self, key: &Key<StagePolicy>) -> Result<Arc<StagePolicy>, Refusal> {
-        self.lift_as(key, "").await
-    }
-
-    /// Like [`lift`](Self::lift), and records `by` for the histories of the Stages. On a cluster it has to be the caller, or empty.
-    pub async fn lift_as(&self, key: &Key<StagePolicy>, by: &str) -> Result<Arc<StagePolicy>, Refusal> {
+    pub async fn lift(&self, key: &Key<StagePolicy>, by: &str) -> Result<Arc<StagePolicy>, Refusal> {
         let listed = load::guarded(&Reader::cached(self.store()), key.namespace()).await?.remove(key.name());
         let stages = self.stages(key.namespace()).await?;
         let marked = stages

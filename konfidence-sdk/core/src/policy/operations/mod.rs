@@ -10,7 +10,7 @@ mod records;
 mod rollout;
 
 pub use self::freeze::freeze_environment;
-pub use self::overrides::MAX_OVERRIDE;
+pub use self::overrides::{MAX_OVERRIDE, OverrideFor};
 pub use self::records::CheckReport;
 use super::snapshot::StageView;
 use super::{Policies, StageName, load};

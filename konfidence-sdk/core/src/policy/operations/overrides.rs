@@ -22,14 +22,15 @@ use crate::store::ObjectRef;
 pub const MAX_OVERRIDE: GoDuration = GoDuration::from_secs(24 * 3600);
 
 /// What an override is for.
-#[derive(Clone, Copy)]
-enum Subject<'a> {
+#[derive(Clone, Copy, Debug)]
+pub enum OverrideFor<'a> {
+    /// A promotion that waits.
     Promotion(&'a VectorPromotion),
-    /// The vector that the Stage asks for, with the version or the vector that the user expects there.
+    /// The vector that the Stage asks for, or its open pull request, with the version or the vector that the user expects there.
     Stage(Option<&'a str>),
 }
 
-impl Subject<'_> {
+impl OverrideFor<'_> {
     fn means(self, release: &Uncommitted<'_>) -> bool {
         ablate!(NoOverrideBeforeCommit => return false);
         match self {
@@ -40,59 +41,16 @@ impl Subject<'_> {
 }
 
 impl Reconciler<Policies> {
-    /// Lets `promotion` pass `gates` for `duration`, and emits a warning. Without a promotion it is for the vector that the
-    /// Stage asks for, or for its open pull request. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
+    /// Lets `subject` pass `gates` for `duration`, and emits a warning. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
     ///
     /// # Errors
     ///
-    /// A [`Refusal`] for an unknown gate, a missing reason, a duration above [`MAX_OVERRIDE`], or if nothing waits.
+    /// A [`Refusal`] for an unknown gate, a missing reason, a duration above [`MAX_OVERRIDE`], if nothing waits, or if the
+    /// override would let another vector through than the expected one.
     pub async fn override_gates(
         &self,
         stage: &StageName,
-        promotion: Option<&VectorPromotion>,
-        gates: &[String],
-        duration: GoDuration,
-        author: &Author,
-        reason: &str,
-    ) -> Result<Arc<GateRecord>, Refusal> {
-        let subject = promotion.map_or(Subject::Stage(None), Subject::Promotion);
-        self.record_override(stage, subject, gates, duration, author, reason).await
-    }
-
-    /// Overrides as [`override_gates`](Self::override_gates) does without a promotion, if the Stage asks for `vector`. That
-    /// may be a version alone.
-    ///
-    /// # Errors
-    ///
-    /// Those of `override_gates`, and a [`Refusal`] if the override would let another vector through.
-    pub async fn override_gates_for(
-        &self,
-        stage: &StageName,
-        vector: &str,
-        gates: &[String],
-        duration: GoDuration,
-        author: &Author,
-        reason: &str,
-    ) -> Result<Arc<GateRecord>, Refusal> {
-        self.record_override(stage, Subject::Stage(Some(vector)), gates, duration, author, reason).await
-    }
-
-    /// Returns a warning if an override for the Stage would let a vector through behind which a newer one waits. The user
-    /// may well mean that newer one. Writes nothing.
-    ///
-    /// # Errors
-    ///
-    /// A [`Refusal`] if the Stage does not exist or cannot be read.
-    pub async fn override_warning(&self, stage: &StageName) -> Result<Option<String>, Refusal> {
-        let view = self.view(stage).await?;
-        let newest = waiting_behind(&view).into_iter().next().filter(|_| is_on_its_way(&view));
-        Ok(newest.map(|newer| not_the_newer(&view, newer)))
-    }
-
-    async fn record_override(
-        &self,
-        stage: &StageName,
-        subject: Subject<'_>,
+        subject: OverrideFor<'_>,
         gates: &[String],
         duration: GoDuration,
         author: &Author,
@@ -112,14 +70,14 @@ impl Reconciler<Policies> {
             _ if let Some(Uncommitted { gates, vector, attempt, .. }) = &uncommitted => {
                 (gates.clone(), &**vector, attempt.clone(), ObjectRef::of(&*view.stage))
             }
-            Subject::Promotion(it) if view.cleared().map(|it| it.promotion) != it.uid() => {
+            OverrideFor::Promotion(it) if view.cleared().map(|it| it.promotion) != it.uid() => {
                 ensure_pending(&view, it)?;
                 (all.of_promotion(it), &*it.spec.vector, it.uid().unwrap_or_default(), ObjectRef::of(it))
             }
             _ if is_on_its_way(&view) => {
                 (all.of_traffic(), view.vector(), view.written_attempt(), ObjectRef::of(&*view.stage))
             }
-            Subject::Stage(Some(meant)) if let Some(other) = all.overtaken().or(all.wanted()) => {
+            OverrideFor::Stage(Some(meant)) if let Some(other) = all.overtaken().or(all.wanted()) => {
                 return Err(refused("OtherVector", not_meant(&view, &other.vector, meant)));
             }
             _ => {
@@ -129,7 +87,7 @@ impl Reconciler<Policies> {
                 ));
             }
         };
-        if let (Subject::Stage(Some(meant)), None) = (subject, &uncommitted) {
+        if let (OverrideFor::Stage(Some(meant)), None) = (subject, &uncommitted) {
             ensure_meant(&view, meant)?;
         }
         let has_steps = view.rollout().is_some() || view.progress().is_some();
@@ -151,6 +109,18 @@ impl Reconciler<Policies> {
         let note = format!("{} overrides {} of {stage} for {duration}: {reason}", author.name, gates.join(", "));
         self.events().emit(STYLE.event(object, Severity::Warning, "OverrideRecorded", note));
         Ok(record)
+    }
+
+    /// Returns a warning if an override for the Stage would let a vector through behind which a newer one waits. The user
+    /// may well mean that newer one. Writes nothing.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if the Stage does not exist or cannot be read.
+    pub async fn override_warning(&self, stage: &StageName) -> Result<Option<String>, Refusal> {
+        let view = self.view(stage).await?;
+        let newest = waiting_behind(&view).into_iter().next().filter(|_| is_on_its_way(&view));
+        Ok(newest.map(|newer| not_the_newer(&view, newer)))
     }
 }
 

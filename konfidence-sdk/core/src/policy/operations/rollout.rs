@@ -121,15 +121,23 @@ impl Reconciler<Policies> {
 
     /// Removes the abort, so that the rollout begins again at its first step. An active vector runs its failed hook again (D286).
     ///
+    /// With `accepted`, the same write accepts the findings that have stopped a pushed application, if they have this hash.
+    /// On a cluster `by` then has to be the caller, and an approver.
+    ///
     /// # Errors
     ///
-    /// A [`Refusal`] if there is no abort of `vector`, or if delivery has not acted on it yet.
+    /// A [`Refusal`] if there is no abort of `vector`, or if delivery has not acted on it yet. Also if `accepted` is
+    /// malformed or not the hash of the stop, or if the Stage then has no pushed application.
     pub async fn retry_rollout(
         &self,
         stage: &StageName,
         vector: Option<&str>,
+        accepted: Option<&str>,
         by: &str,
     ) -> Result<Arc<Stage>, Refusal> {
+        if let Some(hash) = accepted {
+            return self.retry_accepting(stage, vector, hash, by).await;
+        }
         let retried: Arc<Stage> = operate(|| async {
             let view = self.view(stage).await?;
             let is_meant = view.abort().is_none() && vector.is_none_or(|vector| vector == view.stage.spec.vector);

@@ -167,7 +167,7 @@ fn rolled_back(promotion: &VectorPromotion, stage: &Stage, activated: &[String])
 
 /// Returns whether `vector` has kept serving beside the aborted vector of `stage` (G52).
 fn returns_to(stage: &Stage, vector: &str) -> bool {
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let active = stage.active();
     active.is_some_and(|it| it.vector == vector)
         && Abort::of(stage, &stage.spec.vector).is_some()
         && !marks::has_application(stage)

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use konfidence_types::{Approval, ApprovedReason, EventReason, Time, VectorPromotion, condition, condition_type};
 use serde_json::{Value, json};
 
+use super::Asked;
 use super::refusal::{Refusal, undecided, user_name};
 use crate::condition::{Moves, merge, to_the_second, with};
 use crate::internal::eligibility::consent::{self, COMMENTED};
@@ -29,40 +30,17 @@ impl Reconciler<Promotions> {
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// Returns a [`Refusal`] if `approver` is blank, or if the promotion does not exist, has ended, is being deleted,
-    /// needs no approval or is already approved. If a [`Refusal::Store`] leaves it unclear whether the write was
+    /// Returns a [`Refusal`] if the user is blank, or if the promotion does not exist, has ended, is being deleted,
+    /// needs no approval, is already approved, or has another vector than the reviewed one.
+    /// If a [`Refusal::Store`] leaves it unclear whether the write was
     /// stored, call the method again: it returns [`Refusal::AlreadyApproved`] if the first call worked.
-    pub async fn approve(&self, key: &Key<VectorPromotion>, approver: &str) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.approve_vector(key, None, approver).await
-    }
-
-    /// Approves a promotion like [`approve`](Self::approve), but only if its vector is `reviewed`. This protects the
-    /// approver in case another promotion has taken the same name since the review. With `None`, the vector is not
-    /// checked.
-    ///
-    /// # Errors
-    /// Returns the same errors as `approve`, and [`Refusal::OtherVector`] if the promotion's vector is not `reviewed`.
-    pub async fn approve_vector(
+    pub async fn approve(
         &self,
         key: &Key<VectorPromotion>,
-        reviewed: Option<&str>,
-        approver: &str,
+        asked: impl Into<Asked<'_>>,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.approve_with_comment(key, reviewed, approver, "").await
-    }
-
-    /// Approves a promotion like [`approve_vector`](Self::approve_vector), and adds `comment` to the message of its
-    /// `Approved` condition unless the comment is empty. Everyone who can read the promotion can read the comment.
-    ///
-    /// # Errors
-    /// Returns the same errors as `approve_vector`.
-    pub async fn approve_with_comment(
-        &self,
-        key: &Key<VectorPromotion>,
-        reviewed: Option<&str>,
-        approver: &str,
-        comment: &str,
-    ) -> Result<Arc<VectorPromotion>, Refusal> {
+        let Asked { by: approver, comment, reviewed, .. } = asked.into();
+        let comment = comment.unwrap_or_default();
         let (approver, now) = (user_name(approver, key)?, self.clock().now());
         let promotion = self.patch_promotion(key, |it| approval(it, reviewed, approver, comment, now)).await?;
         let note = message(&promotion, approver, comment);

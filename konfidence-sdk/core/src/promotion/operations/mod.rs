@@ -5,6 +5,7 @@
 //! user names are recorded as given. The overview of a project and the resolution of a version only read.
 
 mod approve;
+mod asked;
 mod overview;
 mod project;
 mod promote;
@@ -26,12 +27,13 @@ use konfidence_types::{EventReason, VectorPromotion, VectorPromotionConfig};
 use serde_json::Value;
 
 pub use approve::approval_comment;
+pub use asked::Asked;
+use asked::Unchanged;
 pub use overview::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, TemplateOverview, WaitOverview,
 };
 pub use project::StageNamespaces;
 pub use refusal::Refusal;
-#[doc(hidden)]
 pub use roll_back::RequestedRollback;
 pub use rollback_target::RollbackRequest;
 pub use summary::{FlowState, FlowSummary};
@@ -44,9 +46,6 @@ use super::snapshot::load::load_own;
 use crate::event::Event;
 use crate::kernel::{self, Judged, Reader, Reconciler, found};
 use crate::store::{Key, ObjectRef, StoreError};
-
-/// Returns whether a flow is still as the user saw it (W21).
-type Unchanged<'a> = &'a (dyn Fn(&Snapshot) -> bool + Sync);
 
 impl Reconciler<Promotions> {
     /// Writes the status patch that `status` computes from the live promotion, and returns the updated promotion.

@@ -10,8 +10,8 @@ use konfidence_types::{EventReason, MAX_SEQUENCE, TargetRef, VectorPromotion, Ve
 use kube::core::ResourceExt;
 use serde_json::json;
 
-use super::Unchanged;
 use super::refusal::{Refusal, user_name};
+use super::{Asked, Unchanged};
 use crate::internal::marks::rollbacks::{ROLLBACK_FROM, in_git};
 use crate::internal::marks::{Abort, Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::kernel::{Reconciler, not_stored, operate};
@@ -41,7 +41,7 @@ pub(super) struct Request<'a> {
 }
 
 impl Reconciler<Promotions> {
-    /// Creates and returns a promotion of `vector`, on behalf of the user `by`. The promotion gets the target and the
+    /// Creates and returns a promotion of `vector`, on behalf of a user. The promotion gets the target and the
     /// approval setting of `config`. A `PromotionCreated` event is emitted on the config.
     ///
     /// If the source has a different vector, the promotion puts the flow on hold with the annotation
@@ -55,7 +55,8 @@ impl Reconciler<Promotions> {
     /// # Errors
     /// Returns a [`Refusal`] in these cases:
     ///
-    /// * `by` is blank, or `vector` is empty or contains a control character.
+    /// * The user is blank, or `vector` is empty or contains a control character.
+    /// * The [precondition](Asked::only_if) does not hold.
     /// * The config does not exist, is being deleted, is suspended, has no `status.sequence` yet, or has used up its
     ///   sequence numbers.
     /// * The source, the config's annotation `konfidence.cloud/require-source-active`, or the config's entry in the
@@ -67,45 +68,9 @@ impl Reconciler<Promotions> {
         &self,
         config: &Key<VectorPromotionConfig>,
         vector: &str,
-        by: &str,
+        asked: impl Into<Asked<'_>>,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.promote_if(config, vector, by, &|_| true).await
-    }
-
-    /// Creates a promotion like [`promote`](Self::promote), but only if the precondition `is_unchanged` returns `true`.
-    /// The precondition is called with freshly read objects before each attempt to write.
-    ///
-    /// If it checks [`Snapshot::highest_sequence`], a request that is sent twice creates only one promotion.
-    ///
-    /// # Errors
-    /// Returns the same errors as `promote`, and [`Refusal::Changed`] if `is_unchanged` returns `false`.
-    pub async fn promote_if(
-        &self,
-        config: &Key<VectorPromotionConfig>,
-        vector: &str,
-        by: &str,
-        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
-    ) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.promote_as(config, vector, by, None, is_unchanged).await
-    }
-
-    /// Creates a promotion like [`promote_if`](Self::promote_if), and can record who asked for it and why.
-    ///
-    /// If `reason` is `Some`, even with an empty text, the promotion stores the reason and the user `by` for the
-    /// release history. The reason is truncated to 1,024 bytes. On a real cluster, `by` must then be the user name with
-    /// which the caller authenticates.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as `promote_if`.
-    pub async fn promote_as(
-        &self,
-        config: &Key<VectorPromotionConfig>,
-        vector: &str,
-        by: &str,
-        reason: Option<&str>,
-        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
-    ) -> Result<Arc<VectorPromotion>, Refusal> {
+        let Asked { by, comment: reason, is_unchanged, .. } = asked.into();
         let by = user_name(by, config)?;
         if vector.is_empty() {
             return Err(Refusal::NoVector { config: config.clone() });
@@ -127,37 +92,12 @@ impl Reconciler<Promotions> {
     /// # Errors
     /// Returns the same errors as `promote`, and a [`Refusal`] if the promotion does not exist, has not ended, has
     /// succeeded, or belongs to an earlier config of the same name.
-    pub async fn retry(&self, key: &Key<VectorPromotion>, by: &str) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.retry_if(key, by, &|_| true).await
-    }
-
-    /// Retries a promotion like [`retry`](Self::retry), but only if the precondition `is_unchanged` returns `true`. The
-    /// precondition is called with freshly read objects before each attempt to write.
-    ///
-    /// # Errors
-    /// Returns the same errors as `retry`, and [`Refusal::Changed`] if `is_unchanged` returns `false`.
-    pub async fn retry_if(
+    pub async fn retry(
         &self,
         key: &Key<VectorPromotion>,
-        by: &str,
-        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
+        asked: impl Into<Asked<'_>>,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.retry_as(key, by, None, is_unchanged).await
-    }
-
-    /// Retries a promotion like [`retry_if`](Self::retry_if). If `reason` is `Some`, the new promotion also stores the
-    /// reason and the user `by` for the release history, as [`promote_as`](Self::promote_as) describes.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as `retry_if`.
-    pub async fn retry_as(
-        &self,
-        key: &Key<VectorPromotion>,
-        by: &str,
-        reason: Option<&str>,
-        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
-    ) -> Result<Arc<VectorPromotion>, Refusal> {
+        let Asked { by, comment: reason, is_unchanged, .. } = asked.into();
         let by = user_name(by, key)?;
         // A terminal promotion never changes (P22), so one read serves all attempts.
         let ended = self.store().get_live(key).await?;

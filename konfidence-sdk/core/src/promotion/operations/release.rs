@@ -5,10 +5,11 @@ use std::sync::Arc;
 use konfidence_types::{VectorPromotionConfig, annotation};
 use serde_json::json;
 
+use super::Asked;
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, ensure_stored, operate};
+use crate::promotion::Promotions;
 use crate::promotion::decide::active_holds;
-use crate::promotion::{Promotions, Snapshot};
 use crate::store::{Key, Patch, Version};
 
 impl Reconciler<Promotions> {
@@ -19,26 +20,14 @@ impl Reconciler<Promotions> {
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
-    /// Returns a [`Refusal`] if `by` is blank, or if the config does not exist or is not on hold.
+    /// Returns a [`Refusal`] if the user is blank, if the config does not exist or is not on hold, or if the
+    /// [precondition](Asked::only_if) does not hold.
     pub async fn release(
         &self,
         config: &Key<VectorPromotionConfig>,
-        by: &str,
+        asked: impl Into<Asked<'_>>,
     ) -> Result<Arc<VectorPromotionConfig>, Refusal> {
-        self.release_if(config, by, &|_| true).await
-    }
-
-    /// Ends a config's hold like [`release`](Self::release), but only if the precondition `is_unchanged` returns
-    /// `true`. The precondition is called with freshly read objects before each attempt to write.
-    ///
-    /// # Errors
-    /// Returns the same errors as `release`, and [`Refusal::Changed`] if `is_unchanged` returns `false`.
-    pub async fn release_if(
-        &self,
-        config: &Key<VectorPromotionConfig>,
-        by: &str,
-        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
-    ) -> Result<Arc<VectorPromotionConfig>, Refusal> {
+        let Asked { by, is_unchanged, .. } = asked.into();
         let by = user_name(by, config)?;
         let (released, merge, promotion) = operate(|| async {
             let (snapshot, read) = self.load_live(config, is_unchanged).await?;

@@ -56,47 +56,16 @@ impl Reconciler<Promotions> {
     /// does not count as good. A repeated request returns the same promotion until the good vector has run again or has
     /// failed. And the rollback ends without effect if someone commits another vector before the rollback reaches git.
     ///
-    /// If `from` is given, the Stage's `spec.vector` must still be that vector. This keeps a repeated request from
-    /// rolling back twice.
+    /// `request` can choose the vector to return to. If it has `from`, the Stage's `spec.vector` must still be that
+    /// vector, which keeps a repeated request from rolling back twice.
     ///
     /// # Errors
     ///
     /// Returns [`Refusal::CannotRollBack`] if the rollback is not possible, or if an aborted rollout has already
     /// returned a pushed application to the last good vector. Also returns the errors of
-    /// [`promote_if`](Self::promote_if).
+    /// [`promote`](Self::promote). If the requested version matches none or several of the Stage's earlier vectors, the
+    /// error lists the vectors to choose from.
     pub async fn roll_back(
-        &self,
-        project: &str,
-        target: &TargetRef,
-        from: Option<&str>,
-        by: &str,
-        reason: &str,
-    ) -> Result<Arc<VectorPromotion>, Refusal> {
-        let request = RollbackRequest { from: from.map(str::to_owned), ..RollbackRequest::default() };
-        self.roll_back_to(project, target, &request, by, reason).await
-    }
-
-    /// Rolls a Stage back like [`roll_back`](Self::roll_back), but lets `request` choose the earlier vector to return
-    /// to.
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as `roll_back`. If the requested version matches none or several of the Stage's earlier
-    /// vectors, the error lists the vectors to choose from.
-    pub async fn roll_back_to(
-        &self,
-        project: &str,
-        target: &TargetRef,
-        request: &RollbackRequest,
-        by: &str,
-        reason: &str,
-    ) -> Result<Arc<VectorPromotion>, Refusal> {
-        Ok(self.request_rollback(project, target, request, by, reason).await?.promotion)
-    }
-
-    /// Does the same, and also returns the warnings for the user.
-    #[doc(hidden)]
-    pub async fn request_rollback(
         &self,
         project: &str,
         target: &TargetRef,
@@ -131,7 +100,7 @@ impl Reconciler<Promotions> {
         Ok(RequestedRollback { promotion, warnings: rollback.warnings })
     }
 
-    /// Returns the vector that [`roll_back_to`](Self::roll_back_to) would roll the Stage back to, without changing
+    /// Returns the vector that [`roll_back`](Self::roll_back) would roll the Stage back to, without changing
     /// anything.
     ///
     /// # Errors

@@ -174,7 +174,7 @@ impl Past<'_> {
     }
 
     pub(super) fn is_active(&self, vector: &str) -> bool {
-        self.stage.status.as_ref().and_then(|status| status.active.as_ref()).is_some_and(|it| it.vector == vector)
+        self.stage.active().is_some_and(|it| it.vector == vector)
     }
 
     /// Returns whether an abort has taken the application back to `vector`. While that return runs, and after it has failed,

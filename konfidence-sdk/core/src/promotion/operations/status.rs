@@ -142,7 +142,7 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
     // Delivery has found the record damaged (R79), and the route serves what it served before.
     let ready = condition(&status.conditions, condition_type::READY);
     let is_trusted = ready.is_none_or(|ready| ready.reason != StageReason::RecordUnreadable.as_str());
-    let vector = status.active.as_ref().filter(|_| is_trusted).map(|active| active.vector.clone());
+    let vector = status.active().filter(|_| is_trusted).map(|active| active.vector.clone());
     let types = [
         condition_type::READY,
         condition_type::SERVING,

@@ -133,7 +133,7 @@ fn named_vectors(project: &Project) -> BTreeSet<&str> {
         vectors.insert(&*stage.spec.vector);
         if let Some(status) = &stage.status {
             vectors.extend(status.vector_history.iter().map(String::as_str));
-            vectors.extend(status.active.iter().map(|active| &*active.vector));
+            vectors.extend(status.active().map(|active| &*active.vector));
         }
     }
     vectors

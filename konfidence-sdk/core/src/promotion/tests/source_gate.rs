@@ -322,7 +322,7 @@ struct Delivery(MemoryStore, AtomicUsize);
 impl Observer<Promotions> for Delivery {
     fn step(&self, _: &Key<VectorPromotionConfig>, report: &Report<Promotions>) {
         if matches!(report.step.action.kind, Action::Start | Action::Attempt)
-            && let Ok(left) = self.1.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
+            && let Ok(left) = self.1.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
         {
             let key = Key::<Stage>::new(MANAGED, "dev");
             let stage = self.0.get(&key).now_or_never().unwrap().unwrap().unwrap();

@@ -4,7 +4,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde_json::Value;
 
-use super::{ANY_HOST, Credential, Scope, without_mark};
+use super::{ANY_HOST, Credential, Scope};
+use crate::text::decode_lossy;
 
 /// Returns the logins of a file. The error continues a sentence that begins with the file's name.
 pub(super) fn read(json: &[u8]) -> Result<Vec<(Scope, Credential)>, String> {
@@ -13,7 +14,7 @@ pub(super) fn read(json: &[u8]) -> Result<Vec<(Scope, Credential)>, String> {
 
 pub(super) fn parse(json: &[u8]) -> Result<Value, String> {
     // The parser's message about a value of the wrong type would quote it, so only the position is reported.
-    serde_json::from_slice(without_mark(json))
+    serde_json::from_str(&decode_lossy(json))
         .map_err(|error| format!("is not JSON (line {}, column {})", error.line(), error.column()))
 }
 

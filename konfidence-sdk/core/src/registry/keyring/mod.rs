@@ -268,8 +268,3 @@ pub fn value_of<'a>(secret: &'a Secret, key: &str) -> Option<&'a [u8]> {
     let older = || value_of(secret, (key == ".dockerconfigjson").then_some(".dockercfg")?);
     stored.or_else(|| Some(secret.string_data.as_ref()?.get(key)?.as_bytes())).or_else(older)
 }
-
-/// Editors on Windows begin a file with a byte order mark.
-fn without_mark(bytes: &[u8]) -> &[u8] {
-    bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
-}

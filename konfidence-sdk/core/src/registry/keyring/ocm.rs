@@ -2,12 +2,13 @@
 
 use serde_json::Value;
 
-use super::{Credential, Entries, RsaKey, Scope, docker, without_mark};
+use super::{Credential, Entries, RsaKey, Scope, docker};
+use crate::text::decode_lossy;
 
 /// Returns the logins and keys of a file. The error continues a sentence that begins with the file's name.
 pub(super) fn read(yaml: &[u8]) -> Result<Entries, String> {
     // The parser's message quotes the lines around the mistake, which may hold a password.
-    let config: Value = serde_saphyr::from_slice(without_mark(yaml)).map_err(|error| match error.location() {
+    let config: Value = serde_saphyr::from_str(&decode_lossy(yaml)).map_err(|error| match error.location() {
         Some(at) => format!("is not YAML (line {}, column {})", at.line(), at.column()),
         None => "is not YAML".to_owned(),
     })?;

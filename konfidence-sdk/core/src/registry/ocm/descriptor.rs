@@ -4,7 +4,6 @@ use konfidence_types::{HashAlgorithm, SignatureAlgorithm};
 use serde_json::Value;
 
 use super::normalise::{has_no_access, normalise};
-use crate::registry::digest::to_hex;
 use crate::registry::{Digest, Reference, RegistryError, RsaDigest};
 use crate::text::OneLine;
 
@@ -101,7 +100,7 @@ impl ComponentDescriptor {
     pub(in crate::registry) fn has_digest(&self, stated: &Value) -> Option<bool> {
         let hash: HashAlgorithm = serde_json::from_value(stated["hashAlgorithm"].clone()).ok()?;
         let own = RsaDigest::of(SignatureAlgorithm::default(), hash, &self.normalised());
-        is_our_normalisation(stated).then(|| text(&stated["value"]).eq_ignore_ascii_case(&to_hex(&own.value)))
+        is_our_normalisation(stated).then(|| text(&stated["value"]).eq_ignore_ascii_case(&hex::encode(&own.value)))
     }
 
     pub(in crate::registry) fn list(&self, key: &str) -> impl Iterator<Item = &Value> + use<'_> {

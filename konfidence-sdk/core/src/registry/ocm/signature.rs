@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::{ComponentDescriptor, is_our_normalisation, items, text};
 use crate::registry::cryptography::{encode_pem, pem_blocks};
-use crate::registry::digest::{from_hex, to_hex};
 use crate::registry::{Cryptography, RsaDigest, RsaKey};
 use crate::text::OneLine;
 
@@ -108,14 +107,14 @@ impl ComponentDescriptor {
             header.map_err(|error| failed(&error.to_string()))?;
             encode_pem(&block) + &chain
         } else {
-            to_hex(&bytes)
+            hex::encode(&bytes)
         };
         let mut entry = json!({
             "name": wanted.name,
             "digest": {
                 "hashAlgorithm": wanted.hash_algorithm,
                 "normalisationAlgorithm": wanted.normalisation_algorithm,
-                "value": to_hex(&digest.value),
+                "value": hex::encode(&digest.value),
             },
             "signature": {"algorithm": wanted.algorithm, "mediaType": wanted.signature_media_type, "value": value},
         });
@@ -148,7 +147,7 @@ impl ComponentDescriptor {
         let digest = RsaDigest::of(wanted.algorithm, wanted.hash_algorithm, &self.normalised());
         let value = text(&signature["value"]);
         if wanted.signature_media_type != SignatureMediaType::Pem {
-            return Ok(Found { digest, bytes: from_hex(value).ok_or("is not hex")?, chain: Vec::new() });
+            return Ok(Found { digest, bytes: hex::decode(value).map_err(|_| "is not hex")?, chain: Vec::new() });
         }
         let block = pem::parse(value).ok().filter(|block| block.tag() == "SIGNATURE");
         let (block, chain) = block.zip(pem_blocks(value.as_bytes(), "CERTIFICATE")).ok_or("is not valid PEM")?;

@@ -37,8 +37,6 @@ mod tests;
 pub use probe::{ClusterProbe, NewerProbe, Probe, UnservedProbe, definitions};
 pub use report::ConformanceReport;
 
-pub use crate::deprecated::conformance::*;
-
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 

@@ -81,9 +81,6 @@ pub use resource::{Collector, Propagation, ResourceType, Scope};
 pub use watch::Watch;
 pub use write::{WriteEffect, WriteResult};
 
-#[cfg(feature = "engine")]
-pub use crate::deprecated::engine::*;
-
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;

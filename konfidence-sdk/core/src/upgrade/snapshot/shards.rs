@@ -3,7 +3,6 @@
 //! Only the names derived from the run's name are read, and only data with the hash in the run's status is accepted.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -60,10 +59,7 @@ pub(in crate::upgrade) fn total(config_map: &ConfigMap) -> Option<usize> {
 /// Returns the SHA-256 of texts that are each followed by a line break, in hexadecimal.
 fn sha256<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     let hash = texts.into_iter().fold(Sha256::new(), |hash, text| hash.chain_update(text).chain_update("\n"));
-    hash.finalize().iter().fold(String::new(), |mut hex, byte| {
-        _ = write!(hex, "{byte:02x}");
-        hex
-    })
+    hex::encode(hash.finalize())
 }
 
 fn hash_of(data: &[BTreeMap<String, String>]) -> String {

@@ -102,7 +102,7 @@ pub struct Environment {
 }
 
 pub(in crate::settings_and_setup) fn has_apps(text: &str) -> bool {
-    match located::parse(text.trim_start_matches('\u{feff}')) {
+    match located::parse(text) {
         Ok(documents) => documents
             .first()
             .is_some_and(|document| document.get("apps").or(document.get("git").and(document.get("app"))).is_some()),

@@ -77,7 +77,7 @@ impl Entry<'_> {
         for PolicyChange { name, meanwhile, after, .. } in &writes.gates.policies {
             match after {
                 Some(after) => self.write_policy(name, Some(meanwhile), after).await?,
-                None => _ = self.policies().lift_as(&Key::new(self.project, name), &host.author().await?.name).await?,
+                None => _ = self.policies().lift(&Key::new(self.project, name), &host.author().await?.name).await?,
             }
         }
         lines.extend(self.wait_for_policies(host).await?);

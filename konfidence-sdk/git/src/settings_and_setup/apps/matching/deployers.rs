@@ -31,7 +31,7 @@ impl Owner {
     }
 
     fn declared(field: &GitField, file: &str) -> Option<Self> {
-        let documents = located::parse(file.trim_start_matches('\u{feff}')).ok()?;
+        let documents = located::parse(file).ok()?;
         let title = field.document.as_ref().and_then(|title| title.split_once('/'));
         let document = documents.iter().find(|found| title.is_none_or(|(kind, name)| found.is_object(kind, name)))?;
         let metadata = |key| document.get("metadata")?.get(key).and_then(Node::text).map(str::to_owned);

@@ -62,7 +62,7 @@ impl Folders {
         let mut folders = Self { paths, texts: texts.clone(), ..Self::default() };
         for (file, text) in texts.iter().filter(|(file, _)| is_kustomization(file)) {
             let folder = split(file).0;
-            let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+            let documents = located::parse(text).unwrap_or_default();
             let Some(document) = documents.first() else { continue };
             let items = |key| document.get(key).map_or(&[][..], Node::items);
             for generator in ["configMapGenerator", "secretGenerator"].into_iter().flat_map(items) {
