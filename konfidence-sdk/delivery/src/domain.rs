@@ -103,7 +103,11 @@ impl Domain for Delivery {
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Delivery>;
         kinds.kind(
-            Row::<Stage>::watched(affected::by_stage).indexed([claims::STAGES_BY_HOST]).verbs([Get]).writing_status(),
+            Row::<Stage>::watched(affected::by_stage)
+                .reading(&["/spec/vector", "/status/active"])
+                .indexed([claims::STAGES_BY_HOST])
+                .verbs([Get])
+                .writing_status(),
         );
         let namespace = Row::<Namespace>::watched(|read, it| Box::pin(affected::by_namespace(read, it)));
         // A listener may select namespaces by any label.

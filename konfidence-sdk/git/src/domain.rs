@@ -201,7 +201,7 @@ impl Domain for GitReleases {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         let stage = KindUse::<Stage, Self>::watched(|read, it| Box::pin(stages_of(read, it.key.clone())));
-        kinds.kind(stage.verbs([Get, Patch]));
+        kinds.kind(stage.reading(&["/spec/vector", "/status/active"]).verbs([Get, Patch]));
         let target = KindUse::<DeploymentTarget, Self>::watched(|read, it| {
             Box::pin(stages_of(read, Key::new(it.key.namespace(), it.key.name())))
         });

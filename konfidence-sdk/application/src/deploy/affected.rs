@@ -24,7 +24,8 @@ type Row<K> = KindUse<K, Applications>;
 type Found = Result<kernel::Keys<Applications>, StoreError>;
 
 pub(super) fn kinds(kinds: &mut impl KindVisitor<Applications>) {
-    kinds.kind(Row::<Stage>::watched(|read, it| Box::pin(by_stage(read, it))).verbs([Get, Patch]));
+    let stage = Row::<Stage>::watched(|read, it| Box::pin(by_stage(read, it)));
+    kinds.kind(stage.reading(&["/spec/vector", "/status/active"]).verbs([Get, Patch]));
     kinds.kind(Row::<VectorDeployment>::watched(by_neighbour).verbs([Get]).writing_status());
     kinds.kind(Row::<VectorActivation>::watched(by_neighbour));
     kinds.kind(Row::<DeploymentTarget>::watched(by_neighbour));

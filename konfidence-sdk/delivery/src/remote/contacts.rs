@@ -201,7 +201,7 @@ impl Domain for Contacts {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Contacts>;
-        let stage = Row::<Stage>::watched(|_, it| keys([it.key.clone()]));
+        let stage = Row::<Stage>::watched(|_, it| keys([it.key.clone()])).reading(&["/spec/vector", "/status/active"]);
         kinds.kind(stage.indexed([STAGES_BY_CLUSTER]).verbs([Get, Patch]).writing_status());
         kinds.kind(Row::<DeploymentTarget>::watched(|read, it| {
             Box::pin(stages(read, Query::within(it.key.namespace())))

@@ -283,7 +283,12 @@ impl Domain for Keeper {
         fn of_child<K>(key: &Key<K>) -> Option<Key<Stage>> {
             Some(Key::new(key.namespace(), anchor::stage_named(key.name()).or_else(|| stage_of(key.name()))?))
         }
-        kinds.kind(Row::<Stage>::watched(|_, it| keys([it.key.clone()])).verbs([Get]).writing_status());
+        kinds.kind(
+            Row::<Stage>::watched(|_, it| keys([it.key.clone()]))
+                .reading(&["/spec/vector", "/status/active"])
+                .verbs([Get])
+                .writing_status(),
+        );
         let version = Row::<StageVersion>::watched(|_, it| keys(of_child(&it.key)));
         kinds.kind(version.indexed([by_stage_name()]).verbs([Delete]));
         kinds.kind(Row::<VectorDeployment>::watched(|_, it| keys(of_child(&it.key))).verbs([Get]));

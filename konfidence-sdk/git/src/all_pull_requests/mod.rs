@@ -175,7 +175,7 @@ impl Domain for AllPullRequests {
             keys(target.map(|target| repository_of(&target.url)))
         });
         kinds.kind(target.paced(Duration::from_secs(5)));
-        kinds.kind::<Stage>(KindUse::live().verbs([List]));
+        kinds.kind::<Stage>(KindUse::live().reading(&["/spec/vector", "/status/active"]).verbs([List]));
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.releases.settings.namespace));
         kinds.kind::<Namespace>(KindUse::live());
     }
