@@ -91,7 +91,7 @@ impl ClusterArgs {
         let groups = self.impersonated_groups.iter().map(|group| ("--as-group", group));
         for (option, name) in self.impersonated.iter().map(|user| ("--as", user)).chain(groups) {
             HeaderValue::from_str(name).map_err(|_| {
-                Failure::Usage(format!("{option} {name:?} cannot be sent as a header: use printable characters"))
+                Failure::Usage(format!("{option} {name:?} cannot be sent as a header: use printable ASCII characters"))
             })?;
         }
         user.impersonate = self.impersonated.clone().or(user.impersonate.take());

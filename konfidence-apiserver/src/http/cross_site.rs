@@ -133,7 +133,7 @@ mod tests {
     fn code(hosts: &Hosts, method: &str, headers: &[(&str, &str)], body: &'static str) -> u16 {
         let mut request = Request::builder().method(method).uri("/api/v1/namespaces");
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         hosts.check(&request.body(Body::from(body)).expect("a request")).map_or_else(|error| error.code, |()| 200)
     }

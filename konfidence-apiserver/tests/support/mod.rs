@@ -42,7 +42,7 @@ pub async fn send(
 ) -> Answer {
     let mut request = Request::builder().method(method).uri(path);
     for (name, value) in headers {
-        request = request.header(*name, *value);
+        request = request.header(*name, value.as_bytes());
     }
     let request = request.body(body.into()).expect("a request");
     let response = server.service().oneshot(request).await.expect("the service never fails");

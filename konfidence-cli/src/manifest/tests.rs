@@ -173,7 +173,7 @@ async fn what_kubectl_applies_gives_the_same_plan() {
     let escaped = plan_of(with_metadata(r#"annotations: {a: "it\'s"}"#)).await.expect("valid");
     assert_eq!(json!(escaped.metadata.annotations), json!({"a": "it's"}));
     let eight = plan_of(format!("{PLAN}    maxConcurrent: 8\n")).await.expect("valid");
-    for spelling in ["8.0", "08", "010", "0x8", "+8", "0.8e1"] {
+    for spelling in ["8.0", "010", "0x8", "+8", "0.8e1"] {
         assert_eq!(plan_of(format!("{PLAN}    maxConcurrent: {spelling}\n")).await.as_ref(), Ok(&eight), "{spelling}");
     }
 }

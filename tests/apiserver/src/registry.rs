@@ -178,10 +178,12 @@ struct Identity {
 
 impl Identity {
     fn generate() -> Result<Self, rcgen::Error> {
+        // The token service signs by ES256, which needs this curve.
+        let new_key = || KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256);
         let mut ca = CertificateParams::default();
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         ca.distinguished_name.push(DnType::CommonName, "test CA");
-        let (ca, key) = (CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?, KeyPair::generate()?);
+        let (ca, key) = (CertifiedIssuer::self_signed(ca, new_key()?)?, new_key()?);
         let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.signed_by(&key, &ca)?;
         Ok(Self { ca_pem: ca.pem(), certificate, key })
     }

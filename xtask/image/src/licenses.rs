@@ -15,10 +15,12 @@ use crate::{COMMAND, PROGRAM, Result};
 const MARKS: [&str; 5] = ["license", "licence", "copying", "copyright", "notice"];
 
 /// The crates under MIT whose packages lack the licence of their repository, with the copyright notice that it has there.
-const MIT_HOLDERS: [(&str, &str); 5] = [
+const MIT_HOLDERS: [(&str, &str); 7] = [
     ("cel-0.13.0", "2022 Tom Forbes and Contributors"),
-    ("jsonschema-regex-0.61.2", "2020-2026 Dmitry Dygalo"),
-    ("jsonschema-value-0.61.2", "2020-2026 Dmitry Dygalo"),
+    ("jsonschema-graph-0.68.0", "2020-2026 Dmitry Dygalo"),
+    ("jsonschema-regex-0.68.0", "2020-2026 Dmitry Dygalo"),
+    ("jsonschema-value-0.68.0", "2020-2026 Dmitry Dygalo"),
+    ("mimalloc-3.7.3", "2018-2026 Microsoft Research, Daan Leijen"),
     ("uuid-simd-0.8.0", "2021 Nugine"),
     ("vsimd-0.8.0", "2021 Nugine"),
 ];

@@ -62,7 +62,7 @@ fn upload(names: &[String], cargo_publish: impl Fn() -> Command, mut wait: impl 
             match program::output(cargo_publish().args(["--package", name])) {
                 Ok(_) => println!("{name}: published"),
                 Err(error) if error.0.contains("already exists on") => println!("{name}: the registry already has it"),
-                Err(error) if error.0.contains("429 Too Many Requests") && waits < MAX_WAITS => {
+                Err(error) if ["got 429", "status 429"].iter().any(|it| error.0.contains(it)) && waits < MAX_WAITS => {
                     println!("{name}: the registry's rate limit is reached; trying again in ten minutes");
                     wait();
                     continue;

@@ -50,8 +50,8 @@ pub(super) fn of_generated_files(root: &Path, report: &Report) -> TaskResult {
 /// Runs the doctests, the lints and rustdoc at the priority `niceness`.
 pub(super) fn with_the_compiler(root: &Path, report: &Report, niceness: u8) -> TaskResult {
     let mut doctests = program::cargo(root, &["test", "--workspace", "--all-features", "--doc", "--no-fail-fast"]);
-    // These have no examples, and nothing else in CI needs their build.
-    doctests.args(["bench", "differential", "exhaustive"].map(|name| format!("--exclude={name}")));
+    // These have no examples of their own, and nothing else in CI needs their build.
+    doctests.args(["bench", "differential", "documented", "exhaustive"].map(|name| format!("--exclude={name}")));
     report.command("doctests", &mut nice(niceness, &doctests));
     let mut rustdoc = rustdoc(root)?;
     if clippy(root, report, niceness)? {

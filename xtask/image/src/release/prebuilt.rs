@@ -99,7 +99,10 @@ impl Prebuilt {
         let mut libraries = Files::new();
         for path in paths {
             let content = fs::read(Path::new("/").join(&path))?;
-            libraries.push((path, content));
+            // The image has no cache for its loader, which then finds a library only in the system's own folders.
+            let is_found = ["lib/", "lib64/", "usr/lib/"].iter().any(|folder| path.starts_with(folder));
+            let name = path.rsplit('/').next().unwrap_or_default();
+            libraries.push((if is_found { path.clone() } else { format!("usr/lib/{name}") }, content));
         }
         Ok(libraries)
     }
