@@ -84,6 +84,8 @@ pub(crate) struct Reported {
     pub(crate) promotion: Arc<VectorPromotion>,
     pub(crate) message: String,
     pub(crate) remarks: Vec<String>,
+    /// Why the command fails although the promotion stays.
+    pub(crate) hold: Option<Failure>,
 }
 
 impl OutcomeArgs {
@@ -98,7 +100,8 @@ impl OutcomeArgs {
         let (total, mut done, mut failures) = (results.len(), Vec::new(), Vec::new());
         for (app, result) in results {
             match result {
-                Ok(Reported { promotion, message, remarks }) => {
+                Ok(Reported { promotion, message, remarks, hold }) => {
+                    failures.extend(hold.map(|failure| (app.clone(), failure)));
                     if self.result.prints_object() {
                         for remark in &remarks {
                             complain(format!("{app}: {}", remark.trim_start()));
@@ -187,6 +190,10 @@ impl OutcomeArgs {
             self.follow(cluster, &stage, &promotion.spec.vector).await?;
         }
         Ok(())
+    }
+
+    pub(crate) fn waits(&self) -> bool {
+        self.wait.limit().is_some()
     }
 
     /// Follows the rollout of `vector` to its end, if a wait was requested.

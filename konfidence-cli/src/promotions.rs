@@ -80,8 +80,11 @@ impl Approve {
         let cluster = self.outcome.result.cluster.connect().await?;
         let review = self.candidate.exactly(&cluster, name).await?;
         let name = review.as_ref().map_or(name, |review| &review.promotion);
-        let vector = review.as_ref().map(|review| &*review.vector).or(self.vector.as_deref());
-        let (approved, caller) = approve(&cluster, name, vector, self.comment.as_deref().unwrap_or_default()).await?;
+        let reviewed = |request: Request| match &review {
+            Some(review) => request.reviewed_by_code(&review.vector),
+            None => self.vector.iter().fold(request, Request::reviewed),
+        };
+        let (approved, caller) = approve(&cluster, name, reviewed, self.comment.as_deref().unwrap_or_default()).await?;
         let again = if approved.changed { "" } else { " already, and a vote counts once" };
         let message = format!("{} approved by {caller}{again}", subject(&cluster, name, review.as_ref()));
         let stage = StageName::target_of(&approved.promotion);
@@ -103,12 +106,10 @@ fn subject(cluster: &Cluster, name: &str, review: Option<&Review>) -> String {
 pub(crate) async fn approve(
     cluster: &Cluster,
     name: &str,
-    vector: Option<&str>,
+    reviewed: impl Fn(Request) -> Request,
     comment: &str,
 ) -> Result<(Endorsed, String), Failure> {
-    let approving = cluster.decide(comment, async |project, request| {
-        project.approve(name, &vector.into_iter().fold(request, Request::reviewed)).await
-    });
+    let approving = cluster.decide(comment, async |project, request| project.approve(name, &reviewed(request)).await);
     approving.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 

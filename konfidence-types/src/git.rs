@@ -42,10 +42,14 @@ pub(crate) fn kinds() -> Vec<Kind> {
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent settings")]
 pub struct GitTarget {
     /// The repository's HTTPS URL, without credentials.
     #[schemars(length(min = 1, max = 1024))]
     pub url: String,
+    /// Whether credentials may be sent to an `http://` URL that is not on the loopback interface.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain_http: bool,
     /// The branch that Argo CD or Flux follows.
     #[schemars(length(min = 1, max = 200))]
     pub branch: String,
@@ -106,6 +110,16 @@ pub struct GitFlow {
     /// For an app: whether a person has to approve it if the source has changed configuration with it that this stage lacks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub approve_configuration: bool,
+    /// The stage's soak, which a policy enforces. Absent: a version has to run for two minutes in the source stage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub soak: Option<GoDuration>,
+    /// How long after its activation a release is still reverted if its pods keep crashing. Absent: `10m`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<GoDuration>,
+    /// Whether a version that fails here is held in all other stages. If not, it is held only in those that follow this one.
+    /// Absent: `true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holds_others: Option<bool>,
 }
 
 /// The settings of a target that is one app of a repository.

@@ -70,7 +70,7 @@ create_repository() {
     cat >konfidence.yaml <<END
 project: shop
 git: {url: "$host/team/$name.git"}
-stages: {dev: {cluster: all}, staging: {cluster: all, approval: false}, prod: {cluster: all}}
+stages: {dev: {cluster: all}, staging: {cluster: all, approval: false, soak: 0s}, prod: {cluster: all, soak: 0s}}
 apps: [{fields: [{file: "{stage}/{app}.yaml", path: image.tag}], argocd: "default/{app}-{stage}"}]
 END
     git add --all; git commit -qm apps

@@ -18,7 +18,7 @@ done
 cat >konfidence.yaml <<END
 project: shop
 git: {url: "https://git.example/shop.git"}
-stages: {dev: {}, test: {approval: false}, staging: {approval: false}, prod: {}}
+stages: {dev: {}, test: {approval: false, soak: 0s}, staging: {approval: false, soak: 0s}, prod: {soak: 0s}}
 apps:
 - fields: [{file: "{app}/{stage}.yaml", path: image.tag}]
   argocd: "argocd/{app}-{stage}"

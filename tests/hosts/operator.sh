@@ -35,7 +35,7 @@ for app in "${apps[@]}"; do echo "image: {repository: $app, tag: 1.0.0}" | tee {
 cat >konfidence.yaml <<END
 project: shop
 git: {url: "$url", provider: gitea}
-stages: {dev: {}, staging: {approval: false}, prod: {approval: true, pullRequest: true}}
+stages: {dev: {}, staging: {approval: false, soak: 0s}, prod: {approval: true, pullRequest: true, soak: 0s}}
 apps: [{fields: [{file: "{stage}/{app}.yaml", path: image.tag}], argocd: "argocd/{app}-{stage}"}]
 END
 publish
@@ -157,7 +157,7 @@ grep 'git does not have the freezes, rejections' ~/plan
 grep 'each next version goes to staging .*approval: true' ~/plan
 grep 'wait for an approval.*rates 1.5.0 for prod' ~/plan
 grep "another installation .*pulls/$number " ~/plan
-setup >/dev/null
+setup --allow-loosening >/dev/null
 proposed 'web: promote web 1.6.0'
 setup --close-pull-requests | grep "closed the pull request .*pulls/$number"
 [ -z "$(open_requests)" ] && [ "$(gates "$number")" = pending ]

@@ -34,7 +34,7 @@ for app in app{0..9}; do echo "image: {repository: $app, tag: 1.0.0}" | tee {dev
 cat >konfidence.yaml <<END
 project: shop
 git: {url: "$url", provider: gitea}
-stages: {dev: {}, prod: {approval: false}}
+stages: {dev: {}, prod: {approval: false, soak: 0s}}
 apps: [{fields: [{file: "{stage}/{app}.yaml", path: image.tag}], argocd: "argocd/{app}-{stage}"}]
 END
 publish

@@ -201,6 +201,11 @@ spec:
                       approveConfiguration:
                         description: "For an app: whether a person has to approve it if the source has changed configuration with it that this stage lacks."
                         type: boolean
+                      holdsOthers:
+                        description: |-
+                          Whether a version that fails here is held in all other stages. If not, it is held only in those that follow this one.
+                          Absent: `true`.
+                        type: boolean
                       requireApproval:
                         description: Whether a person has to have approved it.
                         type: boolean
@@ -209,10 +214,30 @@ spec:
                           Whether a pod has to have run each new version in an earlier stage, unless a
                           person approves it.
                         type: boolean
+                      soak:
+                        description: "The stage's soak, which a policy enforces. Absent: a version has to run for two minutes in the source stage."
+                        maxLength: 64
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                          messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                          rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                        - message: duration must be at most 876000h
+                          rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                       source:
                         description: "The Landscape that it has to come from. Absent: this is a first stage."
                         maxLength: 63
                         type: string
+                      watch:
+                        description: "How long after its activation a release is still reverted if its pods keep crashing. Absent: `10m`."
+                        maxLength: 64
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                          messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                          rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                        - message: duration must be at most 876000h
+                          rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                     type: object
                   gateAllPullRequests:
                     description: |-
@@ -234,6 +259,11 @@ spec:
                       type: string
                     maxItems: 32
                     type: array
+                  plainHttp:
+                    description: >-
+                      Whether credentials may be sent to an `http://` URL that is not on the loopback
+                      interface.
+                    type: boolean
                   pullRequest:
                     description: Whether each change is a pull request.
                     type: boolean

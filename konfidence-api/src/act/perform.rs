@@ -177,7 +177,7 @@ impl Performer<'_> {
         };
         let action = Action::new(Operation::Approve(comment.into()), &self.action.project, &review.promotion);
         let by_name = Performer { action: &action, store: self.store.clone(), events: self.events.clone(), ..*self };
-        by_name.approve(self.request(comment).reviewed(review.vector)).await
+        by_name.approve(self.request(comment).reviewed_by_code(review.vector)).await
     }
 
     async fn suspend_flow(&self, wanted: bool) -> Performed {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::impact::Direction;
-use konfidence_sdk::git::project::internal::warnings_of_versions;
+use konfidence_sdk::git::project::internal::Concerns;
 use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git};
 use konfidence_sdk::registry::vector::{ConfigDifference, Difference};
@@ -115,7 +115,8 @@ impl<'a> Differences<'a> {
         let Some(status) = in_place.filter(|_| !is_through_git(stage)) else {
             let placed = self.git_stages.iter().find(|placed| placed.stage.uid() == stage.uid());
             let source = self.git_stages.iter().find(|placed| placed.ledger.assembled.contains_key(to));
-            let found = placed.map(|placed| warnings_of_versions(to, placed, source)).unwrap_or_default();
+            let found = placed.map(|placed| Concerns::of(to, placed, source)).unwrap_or_default();
+            let found = [found.dangers, found.warnings, found.hotfixes, found.failures].concat();
             return html! { (super::reviews::warnings(&found)) (not_examined()) };
         };
         let active = status.active().map_or("", |it| &it.vector);

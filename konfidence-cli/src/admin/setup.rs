@@ -202,6 +202,7 @@ impl Setup {
 
     async fn run_for_apps(&self, apps: &Apps) -> Result<(), Failure> {
         let cluster = git::apps::connect(&self.cluster, apps).await?;
+        git::setup::require_installed(&cluster, &apps.project).await?;
         let simulated = git::apps::simulated::with_applications(&cluster, apps).await?;
         if let Some(apps) = simulated.as_ref().filter(|_| !self.dry_run) {
             git::apps::simulated::create_applications(&cluster, apps).await?;
@@ -215,6 +216,7 @@ impl Setup {
 
     async fn run_for_components(&self, file: &Project) -> Result<(), Failure> {
         let cluster = ClusterArgs { namespace: Some(file.name.clone()), ..self.cluster.clone() }.connect().await?;
+        git::setup::require_installed(&cluster, file).await?;
         let namespaces = file.stages.iter().map(|stage| file.namespace_of(stage)).collect();
         let roles = Roles::read(&cluster, &file.name, &file.installation.1, namespaces).await;
         let request = self.request(&cluster, &manifest::read_text(&self.file.with_file_name(FILE))?)?;

@@ -44,6 +44,11 @@ pub(crate) struct Diff {
     #[command(flatten)]
     candidate: CandidateArgs,
 
+    /// For promotion through git: print the values of all changed configuration keys, which may include credentials.
+    /// Without this option, only booleans, short numbers, quantities and durations are printed
+    #[arg(long)]
+    show_values: bool,
+
     /// Print the changes as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
@@ -61,7 +66,7 @@ impl Diff {
         let [given] = &*self.names else {
             let stage = self.candidate.stage_of_several()?;
             return Selection { cluster: &self.cluster.connect().await?, stage, apps: &self.names }
-                .diff(self.output)
+                .diff(self.output, self.show_values)
                 .await;
         };
         let cluster = self.cluster.connect().await?;
@@ -91,7 +96,9 @@ impl Diff {
             if let Some(format) = self.output {
                 return format.print(&json!({"to": to, "lines": lines, "review": review}));
             }
-            review.iter().try_for_each(|review| crate::format::data(candidate::lines(review).join("\n") + "\n"))?;
+            review.iter().try_for_each(|review| {
+                crate::format::data(candidate::lines(review, self.show_values).join("\n") + "\n")
+            })?;
             if let Ok(gates) = cluster.policies().gates(&name).await {
                 let mut closed = gates.of_promotion(key.name()).iter().filter(|gate| !gate.passes());
                 closed.try_for_each(|gate| say(format!("it waits: {}", gate.fact().text)))?;

@@ -60,7 +60,7 @@ impl CandidateArgs {
             }
         }
         let Some(newest) = &self.find(cluster, app).await? else { return Ok(None) };
-        lines(newest).iter().flat_map(|line| line.lines()).for_each(quote);
+        lines(newest, false).iter().flat_map(|line| line.lines()).for_each(quote);
         Err(Failure::Refused(format!(
             "nothing was approved; to approve exactly the changes shown above, run `{}`",
             command(newest, &cluster.namespace)
@@ -118,7 +118,7 @@ pub(crate) fn command(review: &Review, project: &str) -> String {
 }
 
 /// Returns a review as escaped lines.
-pub(crate) fn lines(review: &Review) -> Vec<String> {
+pub(crate) fn lines(review: &Review, shows_values: bool) -> Vec<String> {
     let mut lines = Vec::new();
     for change in review.changes.iter().flatten() {
         lines.push(format!("{}: {change}", review.stage));
@@ -137,8 +137,10 @@ pub(crate) fn lines(review: &Review) -> Vec<String> {
         );
     }
     lines.extend(review.not_examined.iter().map(|text| format!("not examined: {text}")));
-    let configuration =
-        review.configuration.iter().flat_map(|list| configuration_lines(list, &review.stage, &read_in_checkout));
+    let configuration = review
+        .configuration
+        .iter()
+        .flat_map(|list| configuration_lines(list, &review.stage, &read_in_checkout, shows_values));
     lines.iter().map(|line| wrapped(line)).chain(configuration).collect()
 }
 

@@ -4,11 +4,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use konfidence_controllers::domains::WatchedClusters;
 use konfidence_sdk::git::Credentials;
+use konfidence_sdk::git::project::Project;
 use konfidence_sdk::project::pushes::PushesError;
 use konfidence_sdk::project::{SetupHost, SetupPlan, SetupRequest};
 use konfidence_types::policy::Author;
+use kube::api::{Api, ListParams};
 use serde_json::Value;
 
 use crate::admin::apply_value;
@@ -30,6 +33,18 @@ pub(crate) fn given_credentials(ca_files: &[PathBuf]) -> Result<Credentials, Fai
     credentials.password = std::env::var("KONFIDENCE_GIT_TOKEN").unwrap_or_default();
     credentials.ca = ca_files.iter().map(|file| read_certificates(file)).collect::<Result<Vec<_>, _>>()?.join("\n");
     Ok(credentials)
+}
+
+/// Refuses a file that would have the credentials stored where no controllers are.
+pub(crate) async fn require_installed(cluster: &Cluster, file: &Project) -> Result<(), Failure> {
+    if file.has_default_installation() {
+        return Ok(());
+    }
+    let bindings = match Api::<ClusterRoleBinding>::all(cluster.client.clone()).list(&ListParams::default()).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
+        listed => listed?.items,
+    };
+    file.require_installed(&bindings).map_err(Failure::Refused)
 }
 
 pub(crate) async fn plan(cluster: &Cluster, request: &SetupRequest) -> Result<SetupPlan, Failure> {

@@ -51,7 +51,7 @@ impl Selection<'_> {
     }
 
     /// Returns all reviews as escaped lines, and then the command that approves them.
-    fn lines(&self, whole: &StageReview) -> Vec<String> {
+    fn lines(&self, whole: &StageReview, shows_values: bool) -> Vec<String> {
         let mut lines = Vec::new();
         let all = || whole.reviews.iter().chain(whole.left_out.iter().map(|left_out| &left_out.review));
         for review in &whole.reviews {
@@ -65,7 +65,12 @@ impl Selection<'_> {
             own.not_examined.retain(|text| !is_common(text));
             own.warnings.clear();
             lines.push(wrapped(&review.app));
-            lines.extend(candidate::lines(&own).iter().flat_map(|line| line.lines()).map(|line| format!("  {line}")));
+            lines.extend(
+                candidate::lines(&own, shows_values)
+                    .iter()
+                    .flat_map(|line| line.lines())
+                    .map(|line| format!("  {line}")),
+            );
         }
         let common =
             whole.reviews.iter().take(1).flat_map(|review| &review.not_examined).filter(|text| is_common(text));
@@ -84,15 +89,15 @@ impl Selection<'_> {
         lines
     }
 
-    pub(crate) async fn diff(&self, output: Option<ObjectFormat>) -> Result<(), Failure> {
+    pub(crate) async fn diff(&self, output: Option<ObjectFormat>, shows_values: bool) -> Result<(), Failure> {
         let review = self.review().await?;
-        output.map_or_else(|| data(self.lines(&review).join("\n")), |format| format.print(&review))
+        output.map_or_else(|| data(self.lines(&review, shows_values).join("\n")), |format| format.print(&review))
     }
 
     /// Shows the present reviews, and returns the refusal that ends with `differences`.
     async fn refuse(&self, differences: &[String]) -> Result<(), Failure> {
         let review = self.review().await?;
-        self.lines(&review).iter().flat_map(|line| line.split('\n')).for_each(quote);
+        self.lines(&review, false).iter().flat_map(|line| line.split('\n')).for_each(quote);
         wording::adopt(self.cluster).await;
         for difference in differences {
             complain(format!("differs: {difference}"));
@@ -127,7 +132,7 @@ impl Selection<'_> {
                 self.stage,
                 promotion.name_any()
             );
-            results.push((app, Ok(Reported { promotion, message, remarks: Vec::new() })));
+            results.push((app, Ok(Reported { promotion, message, remarks: Vec::new(), hold: None })));
         }
         for approval in approval.approvals {
             let reported = approval.result.map_err(Failure::from).map(|endorsed| {
@@ -135,7 +140,7 @@ impl Selection<'_> {
                 let mut remarks = policy::remarks(&endorsed);
                 remarks.extend(approval.waits.iter().map(|wait| format!("  it still waits: {wait}")));
                 let message = format!("{} for {} approved by {caller}{again}", approval.review.title, self.stage);
-                Reported { promotion: endorsed.promotion, message, remarks }
+                Reported { promotion: endorsed.promotion, message, remarks, hold: None }
             });
             results.push((approval.review.app, reported));
         }

@@ -4,6 +4,7 @@ use clap::Args;
 use konfidence_sdk::clock::after;
 use konfidence_sdk::policy::{GateKind, freeze_environment};
 use konfidence_sdk::project::versions::internal::is_read_only;
+use konfidence_sdk::project::versions::{State, VersionTable};
 use konfidence_sdk::store::Key;
 use konfidence_types::policy::{ENFORCED, PolicyTarget, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
@@ -115,6 +116,8 @@ impl Unfreeze {
         );
         match target(&cluster, &self.place).await? {
             Some(target) => {
+                // The versions are read first, because their releases may start at once.
+                let waiting = cluster.in_project(async |project| project.versions().await).await.ok().flatten();
                 let policy = cluster.policies().unfreeze(&cluster.namespace, &target, &cluster.caller().await?).await;
                 let policy = policy.map_err(|refusal| for_gatekeepers("end a freeze", refusal))?;
                 for it in cluster.policies().overview(&cluster.namespace).await? {
@@ -123,6 +126,7 @@ impl Unfreeze {
                         complain(format!("warning: by policy {}, {} is still {}", gate.policy, it.stage, gate.message));
                     }
                 }
+                waiting.iter().flat_map(|table| behind_gates(table, &target)).for_each(complain);
                 self.result.report(&settled(&cluster, &policy).await?, message)
             }
             None => self.result.report(
@@ -131,6 +135,21 @@ impl Unfreeze {
             ),
         }
     }
+}
+
+/// Returns a line about each version that has waited only for the gates of `target`.
+fn behind_gates(table: &VersionTable, target: &PolicyTarget) -> Vec<String> {
+    let mut lines = Vec::new();
+    for row in &table.rows {
+        let cells = table.stages.iter().zip(&row.cells).filter_map(|(stage, cell)| Some((stage, cell.as_ref()?)));
+        for (stage, cell) in cells.filter(|(stage, cell)| target.covers(stage, &cell.stage_name)) {
+            let waiting = cell.next.iter().filter(|next| next.state == State::WaitsForGates);
+            lines.extend(waiting.map(|next| {
+                format!("{} {} now goes to {stage}, unless another gate holds it", row.name, next.version)
+            }));
+        }
+    }
+    lines
 }
 
 /// A policy: remove it, so that its gates no longer block promotions

@@ -33,7 +33,8 @@ use crate::{git, name};
 /// name a version with --version.
 ///
 /// A rollback is a promotion, so gates can delay it. The command adds your approval, overrides the gates that you have
-/// permission to override, and prints what the rollback is still waiting for.
+/// permission to override, and prints what the rollback is still waiting for. If a gate stays closed, the command exits
+/// with 3, and the rollback stays requested.
 ///
 /// With several apps, each one goes back to its own last good version. If one is refused, the others are still rolled back,
 /// and the command exits with the code of that refusal.
@@ -81,8 +82,9 @@ impl Rollback {
             Ok(found) => found,
             Err(failure) => return Box::pin(self.run_without_hub(&cluster, &subject, failure)).await,
         };
-        let Reported { promotion, message, remarks } = Box::pin(self.roll_back(&cluster, &stage, &to)).await?;
+        let Reported { promotion, message, remarks, hold } = Box::pin(self.roll_back(&cluster, &stage, &to)).await?;
         self.outcome.report_with(&cluster, &promotion, message, &remarks).await?;
+        hold.map_or(Ok(()), Err)?;
         // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
         let written = cluster.policies().stage(&stage).await?;
         if !has_rollout(&written)
@@ -138,7 +140,10 @@ impl Rollback {
             format!("promotion {} takes {stage} back to vector {}", Key::of(&*promotion), promotion.spec.vector);
         let mut remarks = remarks(&endorsed);
         remarks.extend(answer.iter().flat_map(|answer| answer.remarks(&endorsed)));
-        Ok(Reported { promotion, message, remarks })
+        // With --wait, the end of the wait decides.
+        let is_held = !endorsed.closed.is_empty() && !self.outcome.waits();
+        let why = "the rollback stays requested, but a closed gate holds it, so nothing has been rolled back yet";
+        Ok(Reported { promotion, message, remarks, hold: is_held.then(|| Failure::Refused(why.into())) })
     }
 
     async fn request(&self, cluster: &Cluster, stage: &StageName, from: Option<&str>) -> Result<Endorsed, Failure> {

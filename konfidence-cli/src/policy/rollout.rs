@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Request;
+use konfidence_sdk::project::versions::internal::is_through_git;
 use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::ReleaseStep;
@@ -175,11 +176,16 @@ pub(crate) async fn retry(
     outcome: &OutcomeArgs,
 ) -> Result<(), Failure> {
     let stage = stage.stage(cluster).await?;
+    let before = cluster.policies().stage(&stage).await?;
     let retrying = cluster.decide("", async |project, request| {
         project.retry_stage(&stage.landscape, &stage.name, &hash.into_iter().fold(request, Request::accepting)).await
     });
     let (retried, by) = retrying.await?;
     wording::adopt(cluster).await;
+    if before.metadata.resource_version == retried.metadata.resource_version && is_through_git(&retried) {
+        let message = format!("the version that {stage} has rolled back is promoted again; see `konfidence status`");
+        return outcome.result.report(&*retried, message);
+    }
     let begins = format!("the rollout of {} in {stage} begins again", retried.spec.vector);
     let message = match hash {
         Some(hash) => format!("{by} accepts the findings {hash}, and {begins}; any other findings stop it again"),

@@ -1,7 +1,7 @@
 //! What a target may name, and what the cluster's admin allows it (V10).
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::value_of;
+use konfidence_sdk_core::internal::{is_loopback, value_of};
 use konfidence_types::git::{GitAccess, GitField, GitTarget};
 
 use crate::fault::Fault;
@@ -45,6 +45,13 @@ pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
             "url",
             format!("the repository's URL must use HTTPS and contain no credentials; write https://{host}/{path}"),
         ));
+    }
+    if url.starts_with("http://") && !target.plain_http && !is_loopback(&origin(url)["http://".len()..]) {
+        let why = format!(
+            "{url} would send the git credentials in clear text; use https://, or allow this with `plainHttp: true` \
+             under `git` in konfidence.yaml"
+        );
+        return Err(Fault::Repository("url", why));
     }
     let is_plain = |letter: char| letter.is_alphanumeric() || "._/-".contains(letter);
     if !branch.starts_with(char::is_alphanumeric) || !branch.chars().all(is_plain) || branch.contains("..") {

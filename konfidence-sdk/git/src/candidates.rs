@@ -1,22 +1,23 @@
 //! The facts about a candidate that only this domain asks for. The core's `eligibility` decides on them.
 
-use std::collections::BTreeSet;
-
-use konfidence_sdk_core::internal::eligibility::{Candidate, Histories, Origin, Place, Purpose, SourceHealth};
+use konfidence_sdk_core::internal::eligibility::{
+    Candidate, Danger, Histories, Origin, Place, Purpose, SourceHealth, Wait,
+};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_sdk_core::internal::versions::{Change, tag};
+use konfidence_sdk_impact::judge::risk_of_tags;
 use konfidence_types::condition_type::READY;
-use konfidence_types::{Condition, condition};
+use konfidence_types::{Condition, Stage, condition};
 use kube::Resource;
 
 /// Returns the facts for an approver, who should know of a version without a pod also where no setting holds it.
 /// `ledgers` are those of the other stages, beginning with the source.
-pub(crate) fn reviewed<K: Resource>(
-    stage: Place<'_, K>,
-    source: Place<'_, K>,
+pub(crate) fn reviewed(
+    stage: Place<'_, Stage>,
+    source: Place<'_, Stage>,
     vector: &str,
     ledgers: &[&Ledger],
 ) -> Option<(Candidate, Histories)> {
@@ -26,28 +27,46 @@ pub(crate) fn reviewed<K: Resource>(
         requires_running_pod: true,
         without_pods: recorded_health(changes, vector, ledgers, &[]).without_pods,
         awaited_rollback: awaited_rollback(stage, [source], changes),
+        wait: Wait::Over,
+        failures: Vec::new(),
+        dangers: dangers(&Ledger::of(stage.1), Some(source), changes),
     })
 }
 
-/// Returns the facts for a person's own pull request, which only the gates hold (V53).
-pub(crate) fn proposed_by_person<K: Resource>(
-    stage: Place<'_, K>,
-    source: Place<'_, K>,
-    vector: &str,
-    is_gated: bool,
-) -> Option<(Candidate, Histories)> {
-    Candidate::recorded(stage, source, vector, |_| Purpose {
-        origin: Origin::Person,
-        is_gated,
-        requires_running_pod: false,
-        without_pods: BTreeSet::new(),
-        awaited_rollback: None,
-    })
+/// Returns how these `changes` could lose data in the stage with this `ledger` (V101).
+pub(crate) fn dangers(ledger: &Ledger, source: Option<Place<'_, Stage>>, changes: &[Change]) -> Vec<Danger> {
+    let dropped = source.map(|(_, stage)| Ledger::of(stage).dropped).unwrap_or_default();
+    let history = source.filter(|_| !dropped.is_empty()).map(|(name, stage)| (name, VersionHistory::of(stage)));
+    let mut all = Vec::new();
+    for Change { component, from, to, .. } in changes {
+        let Some((from, to)) = from.as_deref().zip(to.as_deref()) else { continue };
+        let risk = ledger.databases.get(component).and_then(|image| risk_of_tags(image, tag(from), tag(to)));
+        all.extend(risk.map(|risk| Danger {
+            key: format!("data:{component}={from},{to}"),
+            text: format!("this release {risk}"),
+            since: None,
+        }));
+        let Some((source, history)) = &history else { continue };
+        let passed = dropped.iter().filter(|it| {
+            let is_reached_by = |version| history.had_before(component, &it.version, version);
+            it.component == *component && is_reached_by(to) && !is_reached_by(from)
+        });
+        all.extend(passed.map(|it| Danger {
+            key: format!("data:{}", it.resource),
+            text: format!(
+                "with {component} {}, {source} has dropped {}, so this release may delete data",
+                tag(&it.version),
+                it.resource
+            ),
+            since: Some(it.since),
+        }));
+    }
+    all
 }
 
 /// Says which rollback has to reach git before a release with these `changes` may enter `stage` (V76).
 ///
-/// That is any rollback of the stage itself, and one of an `earlier` stage that would withdraw one of the new versions.
+/// That is any rollback of the stage itself, and one of an `earlier` or a parallel stage that would withdraw one of the new versions.
 pub(crate) fn awaited_rollback<'a, K: Resource + 'a>(
     (name, stage): Place<'_, K>,
     earlier: impl IntoIterator<Item = Place<'a, K>>,
@@ -92,5 +111,6 @@ pub(crate) fn recorded_health(
         unreachable: unknown.map(|ready| (ready.message.clone(), Some(ready.last_transition_time.0))),
         unconfirmable: own.and_then(|entry| entry.unconfirmable.clone()),
         without_pods,
+        ..SourceHealth::NO_SOURCE
     }
 }

@@ -18,7 +18,9 @@ fn is_rolled_back(releases: &[Release], index: usize) -> bool {
     // The pull request of an app's next vector may be open when its present one is rolled back (V35). A rollback through git
     // may itself wait in one, or be cancelled there (V75).
     let is_unmerged = |it: &Release| {
-        it.vector.starts_with(VERSIONS) && it.served_at.is_none() && (it.failed_at.is_none() || it.rollback)
+        let is_cancelled = it.rollback && it.aborted;
+        let may_be_open = it.vector.starts_with(VERSIONS) && (it.failed_at.is_none() || it.rollback);
+        it.served_at.is_none() && (is_cancelled || may_be_open)
     };
     let own = &releases[index];
     let next = releases[..index].iter().rfind(|later| !is_unmerged(later)).filter(|next| next.rollback);

@@ -10,6 +10,8 @@ use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 use {
     crate::kernel::Edited,
     crate::policy::{Policies, StageName},
+    konfidence_sdk_core::internal::eligibility::consent::version_of,
+    konfidence_sdk_core::internal::marks::{is_active, ledger::Ledger, rollbacks::ROLLBACK_STARTED},
     konfidence_types::Stage,
 };
 
@@ -62,8 +64,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     ///
     /// # Errors
     /// - [`ProjectError::ConsentRequired`] if the promotion would undo a hotfix. For a Stage that is released through
-    ///   git, also if the vector is failing or was rolled back in the source stage. To approve anyway, pass the error's
-    ///   `names` to [`Request::consenting_to`], or mention the names in the comment.
+    ///   git, also if it could lose data, or if a version has failed or was rolled back in any stage. To approve anyway,
+    ///   pass the error's `names` to [`Request::consenting_to`], or mention the names in the comment.
     /// - [`ProjectError::Promotion`] if the promotion does not exist, has ended, needs no approval or is already
     ///   approved.
     /// - [`ProjectError::FeatureMissing`] if the Stage has gates, runs a pushed application or is released through git,
@@ -94,7 +96,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     ///
     /// # Errors
     /// [`ProjectError::Promotion`] if the config does not exist or is suspended, or if `vector` is a version that does
-    /// not match exactly one known vector.
+    /// not match exactly one known vector. For a Stage that is released through git, also
+    /// [`ProjectError::ConsentRequired`], as for [`approve`](Self::approve).
     pub async fn promote(
         &self,
         config: &str,
@@ -110,9 +113,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Promotion`] if the old promotion has not ended yet or has succeeded. Also fails in the same
     /// cases as [`promote`](Self::promote).
     pub async fn retry(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
-        let entry = self.entry(request.is_dry_run);
-        let (promotions, key) = (entry.promotions(), entry.reviewed(promotion, request).await?);
-        Ok(Box::pin(promotions.retry(&key, request.asked())).await?)
+        Box::pin(self.entry(request.is_dry_run).retry(promotion, request)).await
     }
 
     /// Rolls a Stage back by creating a promotion of an earlier vector.
@@ -151,6 +152,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 
     /// Restarts a Stage's aborted rollout, or reruns the Stage's failed hook (a Job that runs as part of a release).
     ///
+    /// Through git, it also promotes the version again that the Stage has just rolled back.
+    ///
     /// # Errors
     /// [`ProjectError::Policy`] if the Stage has neither an aborted rollout nor a failed hook, or if the Stage is still
     /// rolling back to its active vector.
@@ -161,8 +164,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         stage: &str,
         request: &Request,
     ) -> Result<Arc<Stage>, ProjectError> {
-        let (policies, stage) =
-            (self.entry(request.is_dry_run).policies(), StageName::new(&self.name, landscape, stage));
+        let entry = self.entry(request.is_dry_run);
+        let (policies, stage) = (entry.policies(), StageName::new(&self.name, landscape, stage));
+        let stored = policies.stage(&stage).await?;
+        if Box::pin(entry.retry_failed_version(&stored, request)).await? {
+            return Ok(stored);
+        }
         let (vector, user) = (request.reviewed.as_deref(), &request.author.name);
         Ok(Box::pin(policies.retry_rollout(&stage, vector, request.accepted.as_deref(), user)).await?)
     }
@@ -216,7 +223,7 @@ impl<'a> Entry<'a> {
         let missing = || Refusal::PromotionNotFound { promotion: key.clone() };
         let promotion = self.store.get_live(&key).await?.ok_or_else(missing)?;
         require("policy", cfg!(feature = "policy") || request.accepted.is_none(), &promotion.spec.target)?;
-        let risks = self.risks(&promotion).await?;
+        let risks = self.risks(&promotion, request.has_code).await?;
         let mut refusal = Risk::refusal(&risks, &key, comment);
         // A dry run asks for the consent last, so that this error says that nothing else is in the way.
         if let Some(refusal) = refusal.take_if(|_| !request.is_dry_run) {
@@ -257,7 +264,45 @@ impl<'a> Entry<'a> {
         // A whole vector is promoted also by a user who may not read the rest of the project.
         let vector =
             if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
-        Ok(promotions.promote(&key, &vector, request.asked()).await?)
+        let comment = request.comment_with_consent();
+        if self.is_through_git().await? {
+            let rehearsal = Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions();
+            self.require_consent(&*rehearsal.promote(&key, &vector, request.asked()).await?, &comment).await?;
+        }
+        Ok(promotions.promote(&key, &vector, request.asked().comment(&comment)).await?)
+    }
+
+    async fn retry(self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
+        let (key, comment) = (self.reviewed(promotion, request).await?, request.comment_with_consent());
+        if self.is_through_git().await? {
+            let rehearsal = Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions();
+            self.require_consent(&*rehearsal.retry(&key, request.asked()).await?, &comment).await?;
+        }
+        Ok(self.promotions().retry(&key, request.asked().comment(&comment)).await?)
+    }
+
+    /// Holds a person's own `promotion` to what its approval would need. It is a decision too, and may be the only one (V103).
+    async fn require_consent(&self, promotion: &VectorPromotion, comment: &str) -> Result<(), ProjectError> {
+        Risk::refusal(&self.risks(promotion, false).await?, &Key::of(promotion), comment).map_or(Ok(()), Err)
+    }
+
+    /// Promotes the vector again that `stage` has left after its activation, if a version of that has failed there (V98).
+    #[cfg(feature = "policy")]
+    async fn retry_failed_version(&self, stage: &Stage, request: &Request) -> Result<bool, ProjectError> {
+        let ledger = Ledger::of(stage);
+        let left = ledger.entries.get(1).filter(|it| ledger.failures.iter().any(|failure| failure.vector == it.vector));
+        let (Some(left), Some(config)) = (left, stage.value(&ROLLBACK_STARTED).map(|rollback| rollback.config)) else {
+            return Ok(false);
+        };
+        let is_reviewed = request.reviewed.as_ref().is_none_or(|it| [&left.vector, &stage.spec.vector].contains(&it));
+        if !is_reviewed || !is_active(stage) {
+            return Ok(false);
+        }
+        let comment = format!("tries {} again", version_of(&left.vector));
+        self.promotions()
+            .promote(&Key::new(self.project, config), &left.vector, request.asked().comment(&comment))
+            .await?;
+        Ok(true)
     }
 
     async fn roll_back(

@@ -35,7 +35,8 @@ pub(super) struct Risk {
 impl Risk {
     /// Returns the refusal of an approval whose `comment` lacks a name.
     pub(super) fn refusal(risks: &[Self], promotion: &Key<VectorPromotion>, comment: &str) -> Option<ProjectError> {
-        let names: Vec<_> = risks.iter().flat_map(|risk| risk.names.clone()).collect();
+        let mut names: Vec<_> = risks.iter().flat_map(|risk| risk.names.clone()).collect();
+        names.dedup();
         if names.iter().all(|name| consent::names(comment, name)) {
             return None;
         }
@@ -51,7 +52,9 @@ impl Risk {
         };
         let statements: Vec<_> = grave.iter().map(|risk| &*risk.statement).collect();
         let risks = statements.join("; ");
-        let example_comment = example.collect::<Vec<_>>().join(", ");
+        let mut example: Vec<_> = example.collect();
+        example.dedup();
+        let example_comment = example.join(", ");
         let message = format!("{risks}: {remedy}, as in -m '{example_comment}'");
         Some(ProjectError::ConsentRequired { promotion: promotion.clone(), names, undoes_hotfix, message })
     }
@@ -101,7 +104,9 @@ impl Entry<'_> {
     }
 
     /// Returns what the approval of `promotion` could lose. A rollback is not held up.
-    pub(super) async fn risks(&self, promotion: &VectorPromotion) -> Result<Vec<Risk>, ProjectError> {
+    ///
+    /// `has_code` says that the user has named it by the code of its review.
+    pub(super) async fn risks(&self, promotion: &VectorPromotion, has_code: bool) -> Result<Vec<Risk>, ProjectError> {
         let spec = &promotion.spec;
         require("policy", cfg!(feature = "policy") || !promotion.has(&GATED), &spec.target)?;
         if Phase::of_promotion(promotion).is_terminal() {
@@ -131,9 +136,9 @@ impl Entry<'_> {
             #[cfg(feature = "git")]
             risks.extend(of_git(promotion, deployment_target, source.git.as_deref()));
             #[cfg(feature = "git")]
-            add_warnings(&mut risks, promotion, &target, &source);
+            self.add_concerns(&mut risks, promotion, (&target, &source), has_code).await?;
             #[cfg(not(feature = "git"))]
-            let _ = deployment_target;
+            let _ = (deployment_target, has_code);
         } else {
             // Of a Stage that the user may not read, only the vector tells.
             let is_pushed = target.stage.as_deref().map_or_else(|| spec.vector.contains("/vector:"), has_application);
@@ -191,16 +196,44 @@ fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option
     crate::git::project::replaced_hotfixes(target, source, &promotion.spec.vector).into_iter().map(risk).collect()
 }
 
-/// Adds a downgrade and a database's new version, so that an approval without a look still shows them (V41).
 #[cfg(feature = "git")]
-fn add_warnings(risks: &mut Vec<Risk>, promotion: &VectorPromotion, target: &Place, source: &Place) {
-    use crate::git::project::internal::{LandscapeStage, warnings_of_versions};
+impl Entry<'_> {
+    /// Adds what the review would warn of. Unless the user has passed its code, a loss needs that in the comment (V41, V103).
+    async fn add_concerns(
+        &self,
+        risks: &mut Vec<Risk>,
+        promotion: &VectorPromotion,
+        (target, source): (&Place, &Place),
+        has_code: bool,
+    ) -> Result<(), ProjectError> {
+        use crate::git::project::internal::{Concerns, LandscapeStage};
 
-    let Some(stage) = target.stage.clone() else { return };
-    let source = source.stage.clone().map(|stage| LandscapeStage::new("", stage));
-    for statement in warnings_of_versions(&promotion.spec.vector, &LandscapeStage::new("", stage), source.as_ref()) {
-        if risks.iter().all(|risk| risk.statement != statement) {
-            risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
+        let spec = &promotion.spec;
+        let Some(stage) = target.stage.clone() else { return Ok(()) };
+        let source =
+            spec.source.landscape.as_ref().zip(source.stage.clone()).map(|(name, it)| LandscapeStage::new(name, it));
+        let Concerns { warnings, hotfixes, dangers, mut failures } =
+            Concerns::of(&spec.vector, &LandscapeStage::new(&spec.target.landscape, stage), source.as_ref());
+        let version = consent::version_of(&spec.vector).to_owned();
+        if spec.source.landscape.is_none() || risks.iter().any(|risk| risk.names.contains(&version)) {
+            failures.clear();
         }
+        let mut code = Vec::new();
+        if !has_code && hotfixes.len() + dangers.len() > 0 {
+            #[cfg(feature = "policy")]
+            code.extend(Box::pin(self.code_of(promotion)).await?);
+            code.extend(code.is_empty().then(|| version.clone()));
+        }
+        let sorts = [
+            (warnings, &[][..], false),
+            (hotfixes, &code, true),
+            (dangers, &code, false),
+            (failures, &[version], false),
+        ];
+        for (statements, names, is_hotfix) in sorts {
+            risks.retain(|risk| !statements.contains(&risk.statement));
+            risks.extend(statements.into_iter().map(|statement| Risk { statement, names: names.to_vec(), is_hotfix }));
+        }
+        Ok(())
     }
 }

@@ -22,6 +22,8 @@ pub struct Request {
     pub(super) reviewed: Option<String>,
     pub(super) accepted: Option<String>,
     pub(super) consent: Vec<String>,
+    /// Whether the user has passed the code of the review, and so has seen its warnings.
+    pub(super) has_code: bool,
     pub(super) is_dry_run: bool,
     pub(super) is_unchanged: Arc<dyn Fn(&Snapshot) -> bool + Send + Sync>,
 }
@@ -59,6 +61,12 @@ impl Request {
     /// such as `1.4.0`, instead of the full vector reference.
     pub fn reviewed(self, vector: impl Into<String>) -> Self {
         Self { reviewed: Some(vector.into()), ..self }
+    }
+
+    /// Like [`reviewed`](Self::reviewed), for the vector of a review that `Project::candidate` has found by its code.
+    #[doc(hidden)]
+    pub fn reviewed_by_code(self, vector: impl Into<String>) -> Self {
+        Self { has_code: true, ..self.reviewed(vector) }
     }
 
     /// Accepts the findings of an impact analysis (the report of what a deployment would break), so that these findings
@@ -115,6 +123,7 @@ impl From<Author> for Request {
             reviewed: None,
             accepted: None,
             consent: Vec::new(),
+            has_code: false,
             is_dry_run: false,
             is_unchanged,
         }

@@ -71,7 +71,7 @@ api POST "repos/team/$project/branch_protections" '{"rule_name": "main", "enable
     "status_check_contexts": ["konfidence/gates"], "block_admin_merge_override": true}' >/dev/null
 as gina freeze landscape/prod -m stocktaking -n "$project"
 await stocktaking status
-told=$(roll_back | tee /dev/stderr)
+told=$(roll_back | tee /dev/stderr) || [ $? = 3 ]
 grep 'back to vector.*v2' <<<"$told"
 grep 'nothing has been rolled back yet' <<<"$told"
 read -ra command < <(grep -oP 'a gatekeeper can let it pass with .konfidence \K[^`]*' <<<"$told")

@@ -22,7 +22,7 @@ grant() {
 # Replaces the settings of prod.
 prod_has() {
     sed -i "s/^  prod:.*/  prod: {$1}/" konfidence.yaml
-    git diff --quiet || { publish; setup; }
+    git diff --quiet || { publish; setup --allow-loosening; }
 }
 
 state() { conditions "$1" "$app"; }
@@ -85,7 +85,7 @@ onboard() {
     sed -i '/^git:/s/}$/, provider: gitea}/; s/^  prod:.*/  prod: {approval: false}/' konfidence.yaml
     publish
     grant
-    setup
+    setup --allow-loosening
     for app in "${apps[@]}"; do runs dev v1; runs prod v1; done
     [ -z "$(git log --author Konfidence)" ]
 }

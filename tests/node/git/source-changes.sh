@@ -49,9 +49,9 @@ publish
 kubectl apply -f clusters
 for stage in "${stages[@]}"; do await '^v1$' answer "$stage"; done
 konfidence init 'apps/{app}/{stage}/*.yaml' --stages dev,staging,prod --project "$project"
-sed -i '/^git:/s/}$/, provider: gitea}/; s/^  staging:.*/  staging: {approval: false}/; s/^  prod:.*/  prod: {pullRequest: true}/' konfidence.yaml
+sed -i '/^git:/s/}$/, provider: gitea}/; s/^  staging:.*/  staging: {approval: false, watch: 0s}/; s/^  prod:.*/  prod: {pullRequest: true}/' konfidence.yaml
 publish
-setup
+setup --allow-loosening
 # Argo CD would otherwise take up to three minutes to notice a person's commit.
 if [ "$applier" = argocd ]; then
     while sleep 10; do kubectl -n argocd annotate application "$project-dev" argocd.argoproj.io/refresh=normal --overwrite; done &>/dev/null &

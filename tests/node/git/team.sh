@@ -18,7 +18,7 @@ pull_request() { await "pulls/$1 is waiting to be merged" conditions prod; }
 merge() { await '' api POST "repos/team/$project/pulls/$1/merge" "{\"Do\": \"$2\"}"; }
 hotfix() { git pull -q --rebase; sed -i "s/newTag: [^ ]*/newTag: $1/" dev/kustomization.yaml; publish; }
 
-setup() { konfidence setup --yes --allow-refresh --ca-file "$REGISTRY_CA"; }
+setup() { konfidence setup --yes --allow-refresh --ca-file "$REGISTRY_CA" "$@"; }
 
 # Pushes an image that answers with each tag, and one that crashes.
 images() {

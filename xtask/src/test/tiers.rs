@@ -189,6 +189,7 @@ pub(super) const TIERS: &[Row] = {
         row("real-node", "pods", "commits_reach_real_pods", piece(Git, "releases")),
         row("real-node", "pods", "verdicts_with_argo_cd", piece(Git, "argocd")),
         row("real-node", "pods", "verdicts_with_flux", piece(Git, "flux")),
+        row("real-node", "pods", "the_defaults_of_git", piece(Git, "defaults")),
         row("real-node", "pods", "the_stand_in_behaves_as_flux", part(Flux)),
         row("real-node", "pods", "the_image_runs_on_real_pods", part(Image)),
         row("real-node", "pods", "rollouts_survive_kills_on_real_pods", part(Kills)),

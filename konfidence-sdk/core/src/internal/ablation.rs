@@ -231,6 +231,16 @@ mod enabled {
         SharesTheAllowance,
         /// V77 of git: a vector that waits for its commit takes no override.
         NoOverrideBeforeCommit,
+        /// V96 of git: a version goes on as soon as it is active.
+        NoWait,
+        /// V97 of git: a release that crashes after its activation stays.
+        NoWatch,
+        /// V98 of git: only a failure in the source holds a version.
+        FailuresStayLocal,
+        /// V99 of git: only the gates hold another's pull request.
+        OnlyGatesHoldOthers,
+        /// V100 of git: a release is not reverted after another writer has changed a field beside it.
+        AdoptionEndsRevert,
         /// D163 of applications: an applied workload counts as ready.
         TrustsTheApply,
         /// D163 of applications: no Service needs pods.

@@ -49,3 +49,9 @@ pub use crate::store::narrow::is_always_parsed;
 
 /// Maximum trusted difference between the clocks of two writers.
 pub const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
+
+/// Returns whether `host`, which may have a port, is on the loopback interface.
+pub fn is_loopback(host: &str) -> bool {
+    let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+    name == "localhost" || name.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok_and(|it| it.is_loopback())
+}

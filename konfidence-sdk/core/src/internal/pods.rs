@@ -17,6 +17,10 @@ pub struct Trouble {
     pub text: String,
     /// Whether its image cannot be pulled.
     pub is_pull: bool,
+    /// Whether it keeps crashing. The loss of its node is no crash.
+    pub is_loop: bool,
+    /// Its image, as the kubelet reports that.
+    pub image: String,
     /// If it runs again: when it last crashed, and when it counts as recovered.
     pub recovery: Option<(Timestamp, Timestamp)>,
 }
@@ -30,6 +34,7 @@ pub fn troubles(status: &Value) -> impl Iterator<Item = Trouble> {
 
 fn trouble(container: &Value) -> Option<Trouble> {
     let name = container["name"].as_str()?;
+    let image = container["image"].as_str().unwrap_or_default().to_owned();
     let state = &container["state"];
     let reason =
         state["waiting"]["reason"].as_str().filter(|it| !["ContainerCreating", "PodInitializing"].contains(it));
@@ -39,7 +44,8 @@ fn trouble(container: &Value) -> Option<Trouble> {
         let cause = failed_pull(container, reason).unwrap_or_else(|| format!("{reason}: {message}"));
         // The kubelet alternates between these two reasons, and users search for the second.
         let cause = cause.replacen("ErrImagePull", "ImagePullBackOff", 1);
-        return Some(Trouble { text: format!("cannot start its container {name} ({cause})"), is_pull, recovery: None });
+        let text = format!("cannot start its container {name} ({cause})");
+        return Some(Trouble { text, is_pull, is_loop: false, image, recovery: None });
     }
     let ended = state.get("terminated").unwrap_or(&container["lastState"]["terminated"]);
     let code = ended["exitCode"].as_i64()?;
@@ -54,14 +60,16 @@ fn trouble(container: &Value) -> Option<Trouble> {
     } else {
         format!("has crashed: its container {name} has ended with {exit}")
     };
+    let has_lost_node = matches!(ended["reason"].as_str(), Some("Unknown" | "ContainerStatusUnknown"));
+    let trouble = Trouble { text, is_pull: false, is_loop: is_loop && !has_lost_node, image, recovery: None };
     if !is_running {
-        return Some(Trouble { text, is_pull: false, recovery: None });
+        return Some(trouble);
     }
     // A container that crashes after two minutes has not recovered after one.
     let needed = last_run.filter(|_| is_loop).map_or(MIN_RECOVERY, |run| (run * 2).clamp(MIN_RECOVERY, MAX_RECOVERY));
     let crashed = time("finishedAt")?;
     let started = state["running"]["startedAt"].as_str().and_then(|time| time.parse().ok()).unwrap_or(crashed);
-    Some(Trouble { text, is_pull: false, recovery: Some((crashed, after(started, needed))) })
+    Some(Trouble { recovery: Some((crashed, after(started, needed))), ..trouble })
 }
 
 /// Returns why the pod with this `status` does not run. It quotes no log, because a log may contain secrets.

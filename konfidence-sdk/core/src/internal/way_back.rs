@@ -78,7 +78,12 @@ fn failure(stage: &impl Resource, ledger: &Ledger, vector: &str) -> Option<Strin
         let mut own = stage.value(&JOURNAL)?.into_iter().filter(|entry| entry.vector == vector);
         own.find_map(|entry| if let Decision::Recalled(cause) = entry.decision { Some(cause) } else { None })
     };
-    ledger.entry(vector)?.failure.as_ref().map(|failure| failure.cause.clone()).or_else(of_watch)
+    // The ledger keeps fewer vectors than the Stage.
+    let of_version = || ledger.failures.iter().filter(|it| it.vector == vector).find_map(|it| it.cause.clone());
+    let Some(entry) = ledger.entry(vector) else {
+        return of_version().or_else(of_watch).filter(|_| stage.has(&LEDGER));
+    };
+    entry.failure.as_ref().map(|failure| failure.cause.clone()).or_else(of_watch)
 }
 
 /// Returns the `earlier` vector of an app with the components of the `present` one. A component that it lacks stays as it is.

@@ -1,7 +1,6 @@
 //! The hosts that references may name, and those that may be reached without TLS (A3, A61).
 
 use std::fmt;
-use std::net::IpAddr;
 use std::str::FromStr;
 
 use super::reference::split_port;
@@ -82,6 +81,5 @@ impl HostPolicy {
 
 fn is_local(host: &str) -> bool {
     let name = split_port(host).0;
-    let is_loopback = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
-    is_loopback || name == "localhost" || [".svc", ".svc.cluster.local"].iter().any(|suffix| name.ends_with(suffix))
+    crate::internal::is_loopback(host) || [".svc", ".svc.cluster.local"].iter().any(|suffix| name.ends_with(suffix))
 }

@@ -13,6 +13,7 @@
 //!
 //! A status belongs to a commit, so one pass decides for a whole repository, with all its branches and projects.
 
+mod holds;
 mod load;
 mod ownership;
 mod status;

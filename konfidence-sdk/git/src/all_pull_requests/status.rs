@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{Objection, objections};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::proposed::{ClosedGate, ProposedChange};
@@ -71,6 +70,11 @@ fn of_cases(cases: &[Case], has_shared_files: bool, now: Timestamp) -> GatesStat
     if let Some(case) = cases.iter().filter(is_closed).min_by_key(|case| case.versions.is_empty()) {
         return GatesStatus::closed(case.why_closed(now));
     }
+    if let Some((case, objection)) =
+        cases.iter().find_map(|case| Some((case, case.objections(now).into_iter().next()?)))
+    {
+        return GatesStatus::closed(format!("Held in {}: {}", case.address.landscape, objection.text));
+    }
     let stages: BTreeSet<_> = cases.iter().map(|case| &case.address.landscape).collect();
     let mut text = format!("The gates of {} are open", first_of(stages, 3, ", "));
     let evidence: Vec<_> = cases.iter().filter_map(|case| case.evidence(now)).collect();
@@ -94,19 +98,8 @@ impl Case {
         if landscape == name { name.clone() } else { format!("{landscape}/{name}") }
     }
 
-    /// A person has named this version, so only the gates close its status.
     fn is_gated(&self) -> bool {
         self.closed_gates.as_ref().is_none_or(|gates| !gates.is_empty())
-    }
-
-    /// Returns what the function that decides about our own releases says against its versions.
-    fn objections(&self) -> Vec<Objection> {
-        let (ProposedChange::Versions { vector, .. }, [own, source, ..]) = (&self.change, &self.stages[..]) else {
-            return Vec::new();
-        };
-        let (own, source) = ((&*own.landscape, &*own.stage), (&*source.landscape, &*source.stage));
-        let facts = crate::candidates::proposed_by_person(own, source, vector, self.is_gated());
-        facts.map(|(candidate, histories)| objections(&candidate, &histories)).unwrap_or_default()
     }
 
     fn why_closed(&self, now: Timestamp) -> String {
@@ -153,8 +146,8 @@ impl Case {
         let [own, source, before @ ..] = &self.stages[..] else {
             return Some((false, format!("no earlier stage has a record of {subject}")));
         };
-        if let Some(withdrawal) = self.objections().into_iter().find(|objection| objection.key.is_some()) {
-            return Some((false, withdrawal.text));
+        if let Some(failure) = self.failures().iter().find(|failure| failure.cause.is_none()) {
+            return Some((false, failure.to_string()));
         }
         let runs_in = |stage: &LandscapeStage| {
             let entries = stage.ledger.entries.iter();

@@ -66,8 +66,8 @@ impl Sides {
             let is_secret_in = |file| secrets::is_secret_key(file, &key.key, present.values().chain(&others));
             key.is_public = !is_secret_in(&key.files.0)
                 && !is_secret_in(&key.files.1)
-                && !values.iter().flatten().any(|value| secrets::is_secret_value(value));
-            if !key.is_public || !values.iter().flatten().all(|value| secrets::is_plain(value)) {
+                && values.iter().flatten().all(|value| secrets::is_plain(value));
+            if !key.is_public {
                 *values = Values::default();
             }
         }

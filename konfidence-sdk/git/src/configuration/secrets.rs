@@ -1,5 +1,5 @@
-//! Which values are shown (V71). A host sends a pull request on by mail and to chat, so that has only values of a few plain forms.
-//! The command reads the user's own checkout, and hides only what looks like a credential.
+//! Which values are shown (V71). A host sends a pull request on by mail and to chat, and CI keeps what the command prints. So both
+//! have only values of a few plain forms, under names that do not call them secret.
 
 use std::sync::LazyLock;
 
@@ -40,16 +40,6 @@ pub(super) fn may_be_credential(key: &str) -> bool {
 pub(super) fn is_plain(value: &str) -> bool {
     static PATTERN: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(PLAIN).ok());
     PATTERN.as_ref().is_some_and(|pattern| pattern.is_match(value))
-}
-
-/// Returns whether the command hides `value`. A digest and a commit id have no capital letter.
-pub(super) fn is_secret_value(value: &str) -> bool {
-    let classes = [u8::is_ascii_digit, u8::is_ascii_lowercase, u8::is_ascii_uppercase];
-    let is_random = |word: &str| word.len() >= RANDOM_LENGTH && classes.iter().all(|is| word.as_bytes().iter().any(is));
-    value.trim_end().contains('\n')
-        || has_secret_name(value)
-        || has_secret_form(&value.replace("@sha256:", " "))
-        || value.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '+').any(is_random)
 }
 
 /// Returns whether a key's name, its file or its neighbours call its value secret. `stage` has the keys of the stage's files.

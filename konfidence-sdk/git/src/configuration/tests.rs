@@ -47,8 +47,12 @@ fn replay(sides: Sides, commits: &[(&str, &str)]) -> (Reading, String) {
     let checkout = |commit: &str, file: &str| {
         Some(block_on(git.read(&sides.source.remote, commit, &[file.into()])).ok()?.remove(file).unwrap_or_default())
     };
-    let lines =
-        configuration_lines(&Configuration::of(&reading.comparison.clone().unwrap_or_default()), "prod", &checkout);
+    let lines = configuration_lines(
+        &Configuration::of(&reading.comparison.clone().unwrap_or_default()),
+        "prod",
+        &checkout,
+        false,
+    );
     let rows = lines
         .iter()
         .filter(|line| line.starts_with(' '))

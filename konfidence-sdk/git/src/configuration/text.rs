@@ -131,7 +131,7 @@ impl Configuration {
     }
 
     /// Looks the values up in a checkout. `None`: it lacks one of the commits.
-    fn values(&self, stage: &str, checkout: &ReadFile<'_>) -> Option<Vec<Values>> {
+    fn values(&self, stage: &str, checkout: &ReadFile<'_>, shows_all: bool) -> Option<Vec<Values>> {
         let [old, new, own] = self.stored.commits.as_ref()?;
         let mut parsed = BTreeMap::new();
         let mut all = Vec::new();
@@ -147,8 +147,8 @@ impl Configuration {
                     .or_insert_with(|| Some(keys::of(file, &checkout(commit, file)?, stage, has_both_stages)));
                 *value = keys.as_ref()?.get(&key.key).cloned();
             }
-            let is_public = key.is_public && !values.iter().flatten().any(|value| secrets::is_secret_value(value));
-            all.push(if is_public { values } else { Values::default() });
+            let is_public = key.is_public && values.iter().flatten().all(|value| secrets::is_plain(value));
+            all.push(if is_public || shows_all { values } else { Values::default() });
         }
         Some(all)
     }
@@ -157,12 +157,18 @@ impl Configuration {
 /// Returns the text of a file in a commit, which is empty if the commit has no such file. `None`: the commit is not at hand.
 pub(crate) type ReadFile<'a> = dyn Fn(&str, &str) -> Option<String> + 'a;
 
-/// Returns the list for `stage` as escaped lines, with the values if `checkout` has them.
-pub fn configuration_lines(configuration: &Configuration, stage: &str, checkout: &ReadFile<'_>) -> Vec<String> {
+/// Returns the list for `stage` as escaped lines, with the values if `checkout` has them. Unless it `shows_all`, those are the
+/// ones that a pull request may show.
+pub fn configuration_lines(
+    configuration: &Configuration,
+    stage: &str,
+    checkout: &ReadFile<'_>,
+    shows_all: bool,
+) -> Vec<String> {
     if configuration.keys.is_empty() {
         return Vec::new();
     }
-    let values = configuration.values(stage, checkout);
+    let values = configuration.values(stage, checkout, shows_all);
     let rows = configuration.rows(stage, values.as_deref().unwrap_or_default());
     let [key_width, change_width] = [0, 1].map(|column| {
         rows.iter().map(|row| row[column].chars().count()).filter(|width| *width <= MAX_VALUE).max().unwrap_or(0)
@@ -177,6 +183,8 @@ pub fn configuration_lines(configuration: &Configuration, stage: &str, checkout:
     }));
     lines.extend(configuration.rest().map(|rest| format!("  {rest}")));
     lines.push(configuration.advice(stage, str::to_owned));
+    let hides_some = !shows_all && values.iter().flatten().any(|values| *values == Values::default());
+    lines.extend(hides_some.then(|| "`konfidence diff` prints the other values with --show-values.".into()));
     lines.extend(values.is_none().then(|| {
         "To see the values of these keys, run this command again in a \
          checkout of the repository, after `git fetch`."

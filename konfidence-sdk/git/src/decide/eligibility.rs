@@ -4,7 +4,8 @@ use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::eligibility::{
-    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, objections, withdrawals,
+    AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, Wait, objections,
+    withdrawals,
 };
 use konfidence_sdk_core::internal::marks::holds::{Hold, Offer, promoted_by};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
@@ -15,12 +16,13 @@ use konfidence_types::Conditions;
 use konfidence_types::deployer::DeployerReason::{ClusterUnreachable, Held, WaitingForPolicy};
 use kube::ResourceExt;
 
-use super::{forms, goal};
-use crate::candidates::{awaited_rollback, recorded_health};
+use super::{failures, forms, goal};
+use crate::candidates::{awaited_rollback, dangers, recorded_health};
 use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::fields::{self, Values};
 use crate::load::{StageVector, View};
+use crate::observe::Sight;
 use crate::record::{Pending, Phase, Record, Release};
 use crate::versions::vector_of;
 
@@ -97,8 +99,9 @@ fn candidate(
     let flow = view.target.flow.clone().unwrap_or_default();
     let present_versions = present.as_ref().map_or_else(|| present_in_history(record), Versions::from_iter);
     let changes = committed_changes(&present_versions, &Versions::from_iter(&versions));
-    let earlier = view.earlier_stages().filter_map(|earlier| Some((&*earlier.name, earlier.stage.as_deref()?)));
-    let source = view.earlier_stages().next().and_then(|source| source.stage.as_deref());
+    let others = view.holding_stages().filter_map(|other| Some((&*other.name, other.stage.as_deref()?)));
+    let source = view.earlier_stages().next().and_then(|source| Some((&*source.name, source.stage.as_deref()?)));
+    let ledger = Ledger::of(&*view.stage);
     // Nothing about the earlier stages holds a revert or a rollback, and none of that is read for them.
     let goes_forward = consent.origin != Origin::Return;
     Candidate {
@@ -120,16 +123,17 @@ fn candidate(
             && view.stage.value(&ALLOWANCE).and_then(|it| it.lacks_votes).as_deref() == Some(promoted_by(&*view.stage)),
         lost_cluster: view.loss().cloned(),
         awaited_rollback: goes_forward
-            .then(|| awaited_rollback((&view.landscape, &*view.stage), earlier, &changes))
+            .then(|| awaited_rollback((&view.landscape, &*view.stage), others, &changes))
             .flatten(),
         source: if goes_forward {
             source_health(view, &changes, vector, &versions, now)
         } else {
             SourceHealth::NO_SOURCE
         },
-        app: goes_forward
-            .then(|| AppFacts::of(&*view.stage, source, vector, is_retried(view, record, values)))
-            .flatten(),
+        failures: if goes_forward { failures::holding(view, &ledger, &changes) } else { Vec::new() },
+        is_retried: is_retried(view, record, values),
+        dangers: if goes_forward { dangers(&ledger, source, &changes) } else { Vec::new() },
+        app: goes_forward.then(|| AppFacts::of(&*view.stage, source.map(|(_, stage)| stage), vector)).flatten(),
         consent,
     }
 }
@@ -180,6 +184,13 @@ fn source_health(
     let seen =
         check.failing_pods(&source.observed).or(degraded.map(|object| format!("{} is not healthy", object.name)));
     health.failing = health.failing.or(seen.map(|cause| (foreign(&cause), None)));
+    health.unread_namespace = source.observed.iter().find_map(|object| match &object.sight {
+        Sight::NotGranted(namespace) if source.expects_pods && object.shared_with.is_none() => Some(namespace.clone()),
+        _ => None,
+    });
+    if view.target.flow.as_ref().is_none_or(|flow| flow.soak.is_none()) {
+        health.wait = Wait::of(stage, vector, now).unwrap_or(Wait::Over);
+    }
     health
 }
 
@@ -229,6 +240,13 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
                 open; `konfidence status` shows the gates";
             (WaitingForPolicy, message.into())
         }
+        Effect::WaitsForSource => (
+            Held,
+            format!(
+                "{}; it then goes on by itself, or at once if it is promoted with a comment that names it",
+                first.text
+            ),
+        ),
         Effect::WaitsForCluster => (ClusterUnreachable, first.text.clone()),
         Effect::WaitsForRollback => {
             (Held, format!("the version is held, because {}; it goes on if that rollback is cancelled", first.text))

@@ -4,17 +4,20 @@ use konfidence_sdk_core::internal::eligibility::{Candidate, Effect, Objection};
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, Marked};
 use konfidence_types::deployer::DeployerReason::InvalidVector;
 
-use super::{Obstacle, eligibility, guards, rollbacks};
+use super::{Obstacle, eligibility, guards, own_changes, rollbacks};
 use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::load::{StageVector, View};
 use crate::record::{Aborted, Phase, Record};
+use crate::versions::Version;
 
 /// A vector that git is to have.
 pub(super) struct Goal<'a> {
     pub(super) stage_vector: &'a StageVector,
     pub(super) values: Values,
     pub(super) cause: Cause,
+    /// Whether `values` has only the fields that Konfidence has written, which are not those of `stage_vector` (V100).
+    pub(super) is_partial: bool,
 }
 
 /// Who wants a goal. The guards depend on that.
@@ -53,7 +56,11 @@ pub(super) fn goal<'a>(
     candidate: Option<&Candidate>,
     objections: &[Objection],
 ) -> (Option<Goal<'a>>, Option<Obstacle>) {
-    let revert = revert(view, record);
+    let revert = own_changes::partial_revert(view, record).or_else(|| revert(view, record));
+    let is_in_git = record.committed.as_ref().is_some_and(|release| release.id == view.wanted.id);
+    if revert.as_ref().is_some_and(|revert| revert.is_partial) && (is_in_git || record.edit.is_some()) {
+        return (revert, None);
+    }
     let wanted = match wanted(view, record) {
         Ok(Some(wanted)) => wanted,
         Ok(None) => return (revert, None),
@@ -71,7 +78,9 @@ pub(super) fn goal<'a>(
     match effect {
         None => {}
         // An open pull request stays while the cause may end by itself, and its status says so (V12).
-        Some(Effect::WaitsForGates | Effect::WaitsForCluster | Effect::WaitsForRollback) if is_proposed => {
+        Some(Effect::WaitsForGates | Effect::WaitsForSource | Effect::WaitsForCluster | Effect::WaitsForRollback)
+            if is_proposed =>
+        {
             obstacle = None;
         }
         Some(Effect::Held) if is_proposed => {}
@@ -139,6 +148,9 @@ fn wanted<'a>(view: &'a View, record: &Record) -> Result<Option<Goal<'a>>, Obsta
     }
     let Some(values) = values_of(view, record, stage_vector) else { return Ok(None) };
     let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why.into())))?;
+    if let Some(why) = rebuilt_tag(view, record, &values) {
+        return Err(Obstacle::Wanted((InvalidVector, why)));
+    }
     // After an abort, a Stage may be given its active vector again. That is still the revert of what has failed (G52).
     let failure = record.committed.as_ref().and_then(|release| release.phase.failure());
     let cause = if view.is_recall() {
@@ -150,7 +162,24 @@ fn wanted<'a>(view: &'a View, record: &Record) -> Result<Option<Goal<'a>>, Obsta
     } else {
         Cause::Flow
     };
-    Ok(Some(Goal { stage_vector, values, cause }))
+    Ok(Some(Goal { stage_vector, values, cause, is_partial: false }))
+}
+
+/// Refuses a vector whose only change is a digest that no field has. No commit would make the cluster pull that (V2).
+fn rebuilt_tag(view: &View, record: &Record, values: &Values) -> Option<String> {
+    let present =
+        record.committed.as_ref().filter(|it| it.id != view.wanted.id && !goes_back(view, &view.wanted.id))?;
+    let before =
+        record.versions.get(&present.vector).filter(|_| super::writing::agree(view, &present.values, values))?;
+    let (name, version) = record.versions.get(&view.wanted.vector)?.iter().find(|(name, next)| {
+        let is_rebuilt = |old: &Version| !old.digest.is_empty() && !next.digest.is_empty() && old.digest != next.digest;
+        view.target.fields.iter().any(|field| field.component == **name) && before.get(*name).is_some_and(is_rebuilt)
+    })?;
+    Some(format!(
+        "the tag {} of {name} was rebuilt, but git has only that tag, so no commit would deploy the new image; give each \
+         build its own tag, or add the placeholder {{digest}} to the component's field",
+        version.tag
+    ))
 }
 
 /// Returns the active vector, unless git has a newer one that has not failed.
@@ -163,5 +192,5 @@ fn revert<'a>(view: &'a View, record: &Record) -> Option<Goal<'a>> {
         Some(newer) if newer.is_adopted => return None,
         Some(_) => Cause::Failure,
     };
-    Some(Goal { stage_vector, values, cause })
+    Some(Goal { stage_vector, values, cause, is_partial: false })
 }

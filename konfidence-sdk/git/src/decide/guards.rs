@@ -12,15 +12,27 @@ use crate::load::View;
 use crate::record::{Held, Record};
 use crate::{access, fields};
 
+pub(super) fn is_chart(record: &Record, field: &GitField) -> bool {
+    fields::is_chart(field) || record.charts.contains(&field.component)
+}
+
+/// Returns whether the chart that git has is known to have changed nothing that keeps data (V101).
+pub(super) fn has_harmless_chart(record: &Record) -> bool {
+    record.committed.as_ref().and_then(|release| release.own.as_ref()).is_some_and(|own| own.is_chart_harmless)
+}
+
 /// An older chart can prune a PVC, and an older database may not read its files.
-pub(super) fn reverts_by_itself(record: &Record, field: &GitField) -> bool {
-    field.revert.unwrap_or_else(|| {
-        let is_chart = fields::is_chart(field) || record.charts.contains(&field.component);
-        let mut learnt = record.images.get(&field.component).into_iter().flatten();
-        !is_chart
-            && !learnt.any(|image| is_known_store(image))
-            && !is_known_store(field.image.as_ref().unwrap_or(&field.component))
-    })
+pub(super) fn may_lose_data(view: &View, record: &Record, field: &GitField, is_chart_harmless: bool) -> bool {
+    let mut learnt = record.images.get(&field.component).into_iter().flatten();
+    match field.revert {
+        Some(reverts) => !reverts,
+        None if is_chart(record, field) => !is_chart_harmless,
+        None => {
+            forms::of(view).has_unknown_image(field)
+                || learnt.any(|image| is_known_store(image))
+                || is_known_store(field.image.as_ref().unwrap_or(&field.component))
+        }
+    }
 }
 
 /// Returns why the commit of `goal` may not be made, and notes in the record since when it waits for a consent.
@@ -52,9 +64,7 @@ pub(super) fn check(view: &View, record: &mut Record, goal: &Goal<'_>) -> Option
 pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verdict> {
     let form = forms::of(view);
     let changing = fields::differing(&view.target.fields, record.present_values()?, &goal.values);
-    let may_lose_data = |field: &&GitField| {
-        (form.has_unknown_image(field) && field.revert.is_none()) || !reverts_by_itself(record, field)
-    };
+    let may_lose_data = |field: &&GitField| may_lose_data(view, record, field, has_harmless_chart(record));
     let downgraded = changing.into_iter().find(may_lose_data).filter(|_| goal.cause == Cause::Failure);
     let of_data = downgraded.map(|field| {
         let verb = if view.is_recall() { "resume" } else { "rollback" };
@@ -77,7 +87,7 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
 /// A failure of the earlier vector does not hold it, because that was the state before the release.
 fn of_way_back(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verdict> {
     let vector = &goal.stage_vector.vector;
-    let failed = record.committed.as_ref().filter(|_| goal.cause == Cause::Failure)?;
+    let failed = record.committed.as_ref().filter(|_| goal.cause == Cause::Failure && !goal.is_partial)?;
     let earlier = way_back(&*view.stage, std::slice::from_ref(vector), &failed.vector).pop()?;
     let cause = match earlier.flaw {
         Some(Flaw::TakenBack) => "this stage has gone back from that version",

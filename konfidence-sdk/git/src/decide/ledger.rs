@@ -17,11 +17,12 @@ use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
 use super::watching::{Watch, with_all_components};
-use super::{eligibility, forms, outages, rollbacks};
+use super::{eligibility, failures, forms, outages, rollbacks, stores};
 use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::image_name;
+use crate::observe::workloads::Workload;
 use crate::record::{Phase, Record};
 use crate::versions::{source_key, vector_of};
 use crate::{Action, GitReleases, access, branches, fields};
@@ -29,41 +30,52 @@ use crate::{Action, GitReleases, access, branches, fields};
 /// Size of a ledger from which it forgets all but its two newest entries, the oldest first.
 const MAX_BYTES: usize = 32 << 10;
 
-/// Returns the write of the ledger, the history and the `hold`, unless the Stage has those already.
-///
-/// The flag says that it has to precede the vector's report. Once that is active, the next stage looks for its pods here (V49),
-/// and the Stage no longer shows which vectors a rollback has skipped.
+pub(super) struct Note {
+    /// The write of the ledger, the history and the hold, unless the Stage has those already.
+    pub(super) step: Option<Step<GitReleases>>,
+    /// Whether it has to precede the vector's report. Once that is active, the next stage looks for its pods and for what it has
+    /// dropped here (V49, V101), and the Stage no longer shows which vectors a rollback has skipped.
+    pub(super) is_urgent: bool,
+    /// Whether the ledger stays as it is until an object changes.
+    pub(super) is_settled: bool,
+}
+
 pub(super) fn write(
     view: &View,
     watch: Option<&Watch>,
     (hold, objections): (Option<&Hold>, &[Objection]),
     answer: Option<&Answer>,
     now: Timestamp,
-) -> (Option<Step<GitReleases>>, bool) {
+) -> Note {
     let stage = &*view.stage;
     let stored = Ledger::of(stage);
-    let awaits_rollback = objections.iter().any(|objection| objection.effect == Effect::WaitsForRollback);
+    let [awaits_rollback, awaits_source] = [Effect::WaitsForRollback, Effect::WaitsForSource]
+        .map(|effect| objections.iter().any(|it| it.effect == effect));
+    let is_settled = !failures::has_failed_version(&stored);
     let configuration = configuration(view, &stored, answer, now);
     let ledger = updated(view, &view.record, watch, now)
-        .map(|ledger| with_troubles(view, Ledger { configuration, awaits_rollback, ..ledger }, answer, now))
+        .map(|ledger| {
+            with_troubles(view, Ledger { configuration, awaits_rollback, awaits_source, ..ledger }, answer, now)
+        })
         .filter(|ledger| *ledger != stored);
     let history =
         eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
     let rolled_back = rollbacks::rolled_back(view);
     if ledger.is_none() && history.is_none() && rolled_back.is_none() && stage.value(&HELD).as_ref() == hold {
-        return (None, false);
+        return Note { step: None, is_urgent: false, is_settled };
     }
     let lacks_pods = ledger.as_ref().and_then(|ledger| ledger.entries.first()).is_some_and(|entry| {
         !entry.without_pods.is_empty() && stored.entry(&entry.vector).is_none_or(|old| old.without_pods.is_empty())
     });
-    let is_urgent = lacks_pods || rolled_back.is_some();
+    let has_dropped = ledger.as_ref().is_some_and(|ledger| ledger.dropped != stored.dropped);
+    let is_urgent = lacks_pods || has_dropped || rolled_back.is_some();
     let write = Write::edit(stage, |stage| {
         rolled_back.inspect(|vectors| stage.put(&ROLLED_BACK, Some(vectors)));
         ledger.inspect(|ledger| stage.put(&LEDGER, Some(ledger)));
         history.inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
         stage.put(&HELD, hold);
     });
-    (Some(Step::write(Action::NoteGit, write)), is_urgent)
+    Note { step: Some(Step::write(Action::NoteGit, write)), is_urgent, is_settled }
 }
 
 /// Adds what an operator has to know about the repository and the pull requests (V81 to V84).
@@ -154,6 +166,11 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     ledger.databases = databases.map(|field| (field.component.clone(), image_of(field).into())).collect();
     ledger.changes_url = view.target.app.as_ref().and_then(|app| app.changes.clone());
     ledger.sources.extend(record.sources.clone());
+    ledger.has_soak = view.target.flow.as_ref().is_some_and(|flow| flow.soak.is_some());
+    failures::note(view, record, &mut ledger, watch, now);
+    if record.edit.is_none() {
+        stores::note(view, committed, &mut ledger, now);
+    }
     trim(&mut ledger, &view.wanted.vector);
     Some(ledger)
 }
@@ -194,8 +211,9 @@ fn note_end_of_active(view: &View, ledger: &mut Ledger, now: Timestamp) {
 }
 
 fn failing_components(view: &View, now: Timestamp) -> BTreeSet<String> {
-    let workloads =
-        view.observed.iter().flat_map(|object| &object.workloads).filter(|workload| workload.is_unhealthy(now));
+    let has_failed_job = |it: &Workload| it.last_job.as_ref().is_some_and(|job| !job.is_complete);
+    let workloads = view.observed.iter().flat_map(|object| &object.workloads);
+    let workloads = workloads.filter(|workload| workload.is_unhealthy(now) || has_failed_job(workload));
     let images: BTreeSet<_> = workloads.flat_map(|workload| &workload.images).map(|image| image_name(image)).collect();
     let failing = view.target.fields.iter().filter(|field| images.contains(image_name(image_of(field))));
     failing.map(|field| field.component.clone()).collect()

@@ -56,7 +56,7 @@ pub(super) fn of(view: &View, record: &Record, release: &Release) -> String {
     let mut lines = vec![title, String::new(), format!("{VECTOR}{}", release.vector)];
     let overtaken = record.committed.as_ref().and_then(|failed| match &failed.phase {
         Phase::Overtaken { reason, .. } if view.is_active(&release.id) => Some(reason.clone()),
-        _ => None,
+        _ => failed.late_failure().filter(|_| release.is_partial).cloned(),
     });
     if let Some(reason) = overtaken.or(view.abort().map(|abort| abort.to_string())) {
         lines.push(format!("{REASON}{}", without_references(&reason)));

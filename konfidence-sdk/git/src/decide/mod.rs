@@ -11,6 +11,8 @@
 //! | `writing` | the next commit or pull request, and the end of the last one |
 //! | `release`, `message` | what a new release begins with, and the text of its commit |
 //! | `watching`, `suspects` | whether the committed release runs or has failed, and what else may be the cause |
+//! | `own_changes` | when Konfidence's own fields are reverted after the activation, or beside another writer's |
+//! | `failures`, `stores` | which versions have failed, and which have dropped something that keeps data |
 //! | `jobs` | when the repository is asked, and Argo CD is nudged |
 //! | `reports` | the conditions, from which delivery and users learn all that |
 //! | `ledger`, `arrival` | what the Stage shows of its versions, and of the commits that have brought them |
@@ -20,6 +22,7 @@
 
 mod arrival;
 mod eligibility;
+mod failures;
 mod forms;
 mod goal;
 mod guards;
@@ -28,9 +31,11 @@ mod jobs;
 mod ledger;
 pub(crate) mod message;
 mod outages;
+mod own_changes;
 mod release;
 mod reports;
 mod rollbacks;
+mod stores;
 mod suspects;
 #[cfg(test)]
 mod tests;
@@ -44,6 +49,7 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::internal::MAX_CLOCK_SKEW;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
+use konfidence_sdk_core::internal::eligibility::Wait;
 use konfidence_sdk_core::internal::marks::holds::HELD;
 use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
 use konfidence_sdk_core::kernel::{Guard, Plan, Step, Write};
@@ -51,6 +57,7 @@ use konfidence_sdk_core::store::{Key, Object, ObjectRef, ObjectStore};
 use konfidence_types::deployer::{DeployerEvent, DeployerReason};
 use serde_json::{Value, json};
 
+pub(crate) use self::own_changes::DEFAULT_WATCH;
 pub(crate) use self::release::note_on_return;
 use crate::load::View;
 use crate::record::Record;
@@ -122,6 +129,12 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
         plan.wake_at(watch.next_look);
     }
 
+    let proposed = view.record.pending.as_ref().and(question.candidate.as_ref());
+    for waiting in candidate.iter().chain(proposed) {
+        if let Wait::Until(end) = waiting.source.wait {
+            plan.wake_at(end);
+        }
+    }
     if record != view.record {
         plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
         plan.steps.extend(jobs::nudges(view, &record));
@@ -142,15 +155,17 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
             Some(_) if answer.is_none() => view.stage.value(&HELD),
             candidate => candidate.and_then(|candidate| eligibility::hold(view, &candidate, &objections)),
         };
-        let (note, is_urgent) = ledger::write(view, watch.as_ref(), (hold.as_ref(), &objections), answer, now);
+        let ledger::Note { step: note, is_urgent, is_settled } =
+            ledger::write(view, watch.as_ref(), (hold.as_ref(), &objections), answer, now);
         if !is_urgent && !watch.as_ref().is_some_and(|watch| watch.awaits_git) {
             // A vector's report may activate it, after which it no longer shows what it has replaced.
             plan.steps.extend(form.last_steps(view, now));
             plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));
         }
-        plan.steps.extend(note);
+        // Both write the Stage. The failure comes first, so that it holds the other stages.
+        plan.steps.extend(note.map_or_else(|| own_changes::recall(view, now), |note| vec![note]));
         let runs = watch.is_some_and(|watch| watch.progress.0 == DeployerReason::VectorDeployed && !watch.is_troubled);
-        if runs && plan.steps.is_empty() && obstacles.is_empty() && view.answer_at_rest().is_some() {
+        if runs && is_settled && plan.steps.is_empty() && obstacles.is_empty() && view.answer_at_rest().is_some() {
             plan.wake_up = Some(form.next_poll(after(now, SLOW_PASS), INTERVAL));
         }
     }

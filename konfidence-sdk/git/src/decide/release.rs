@@ -99,6 +99,7 @@ pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer
         seen_in,
         seen_by_cluster,
         without_pods,
+        is_partial: goal.is_partial,
         ..Release::default()
     }
 }

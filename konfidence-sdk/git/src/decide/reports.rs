@@ -15,7 +15,7 @@ use konfidence_types::git::{COMMIT, GIT_NOT_READ, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
 
 use super::watching::Watch;
-use super::{Obstacle, confirmed, forms, goal, writing};
+use super::{Obstacle, confirmed, failures, forms, goal, writing};
 use crate::load::View;
 use crate::observe::{Observed, Sight};
 use crate::record::{Aborted, Pending, Phase};
@@ -190,9 +190,14 @@ impl Findings<'_> {
         let proposed = record.pending.as_ref().filter(is_proposed).and_then(|it| it.release.link.clone());
         let outage = self.obstacle().filter(|(cause, _)| *cause == GitFailed && *reason == VectorDeployed);
         let remark = committed.into_iter().flat_map(|release| {
-            [forms::of(self.view).remark(self.view, release), self.blindness(), release.note.clone()]
-                .into_iter()
-                .flatten()
+            [
+                forms::of(self.view).remark(self.view, release),
+                failures::remark(self.view),
+                self.blindness(),
+                release.note.clone(),
+            ]
+            .into_iter()
+            .flatten()
         });
         let remark = remark.reduce(|all, next| format!("{all}; {next}")).map(|text| (VectorDeployed, text));
         let watch = self.watch.filter(|_| committed.is_some());

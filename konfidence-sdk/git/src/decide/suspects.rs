@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
+
 use super::message::VECTOR;
 use super::{forms, release};
 use crate::exchange::{Answer, is_read};
@@ -40,9 +42,36 @@ fn paths_of(view: &View, object: &Observed) -> Vec<String> {
     }
 }
 
+fn name(commit: &LoggedCommit) -> String {
+    format!("{:.7} by {:.40} ({:.60})", commit.id, commit.author, commit.message.lines().next().unwrap_or_default())
+}
+
 /// Names the commits of others that the cluster may have got together with a release that fails.
 pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
-    let Some(answer) = answer.filter(|answer| answer.history.is_some()) else { return String::new() };
+    let mut ranked = answer.map(|answer| others(view, answer)).unwrap_or_default();
+    ranked.sort_by_key(|suspect| std::cmp::Reverse(suspect.nearness));
+    let named = ranked.iter().take(MAX_SUSPECTS).map(|suspect| name(suspect.commit));
+    let more = ranked.len().checked_sub(MAX_SUSPECTS + 1).map(|more| format!("{} more", more + 1));
+    match named.chain(more).collect::<Vec<_>>().join(", ") {
+        named if named.is_empty() => named,
+        named => format!("; the failure may also be caused by someone else's commit: {named}"),
+    }
+}
+
+/// Names a commit that has changed what the stage deploys after its release.
+pub(super) fn since_release(view: &View, answer: &Answer) -> Option<String> {
+    others(view, answer).into_iter().find(|suspect| suspect.is_later).map(|suspect| name(suspect.commit))
+}
+
+struct Suspect<'a> {
+    commit: &'a LoggedCommit,
+    nearness: Option<usize>,
+    /// Whether it follows the release.
+    is_later: bool,
+}
+
+/// Returns the commits since the last good one that have changed what the stage deploys, without the release's own.
+fn others<'a>(view: &View, answer: &'a Answer) -> Vec<Suspect<'a>> {
     let places = applied_paths(view);
     let others: Vec<_> = view.siblings.iter().filter_map(|it| it.target.as_ref()).flat_map(|it| &it.fields).collect();
     let all_fields: Vec<_> = view.target.fields.iter().chain(others.iter().copied()).collect();
@@ -64,16 +93,20 @@ pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
             || number.as_ref().is_some_and(|number| title.ends_with(number))
             || commit.message.lines().any(|line| line.trim_start().starts_with(VECTOR))
     };
-    let history = answer.history.iter().flatten().filter(|it| !is_release(it));
-    let mut ranked: Vec<_> =
-        history.filter_map(|commit| Some((commit.files.iter().filter_map(nearness).max()?, commit))).collect();
-    ranked.sort_by_key(|(nearness, _)| std::cmp::Reverse(*nearness));
-    let named = ranked.iter().take(MAX_SUSPECTS).map(|(_, commit)| {
-        format!("{:.7} by {:.40} ({:.60})", commit.id, commit.author, commit.message.lines().next().unwrap_or_default())
-    });
-    let more = ranked.len().checked_sub(MAX_SUSPECTS + 1).map(|more| format!("{} more", more + 1));
-    match named.chain(more).collect::<Vec<_>>().join(", ") {
-        named if named.is_empty() => named,
-        named => format!("; the failure may also be caused by someone else's commit: {named}"),
-    }
+    // The commit of the versions that ran before is known to be good, whoever has written it.
+    let ledger = Ledger::of(&*view.stage);
+    let earlier = ledger.entries.iter().skip(1).filter(|entry| entry.active.is_some() && entry.failure.is_none());
+    let good: Vec<_> = earlier.filter_map(|entry| entry.arrival.as_ref()?.commits.first()).collect();
+    let history = answer.history.as_deref().unwrap_or_default();
+    let own = view.record.committed.as_ref().and_then(|release| release.commit.as_ref());
+    let later =
+        history.iter().position(|commit| Some(&commit.id) == own || link == Some(&release::link_to(view, &commit.id)));
+    let is_good = |commit: &LoggedCommit| good.iter().any(|good| commit.id.starts_with(&good.id));
+    let suspects = history.iter().enumerate().filter(|(_, commit)| !is_release(commit) && !is_good(commit)).filter_map(
+        |(position, commit)| {
+            let nearness = commit.files.iter().filter_map(nearness).max()?;
+            Some(Suspect { commit, nearness, is_later: later.is_none_or(|later| position < later) })
+        },
+    );
+    suspects.collect()
 }

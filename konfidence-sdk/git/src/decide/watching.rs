@@ -11,6 +11,7 @@ use konfidence_types::deployer::DeployerReason::{
     ClusterUnreachable, Deploying, DeploymentStalled, Unconfirmed, Updating, VectorDeployed, WaitingForSync,
 };
 
+use super::own_changes;
 use super::suspects::suspects;
 use crate::evidence::{self, ReleaseCheck, Row, Source, State};
 use crate::exchange::Answer;
@@ -77,9 +78,10 @@ pub(super) fn watch(
     answer: Option<&Answer>,
     now: Timestamp,
 ) -> (Record, Option<Watch>) {
-    // While git has other values, the objects say nothing about this release.
-    let is_edited = record.edit.is_some();
-    let Some(mut release) = record.committed.take_if(|release| release.phase.is_watched() && !is_edited) else {
+    if record.edit.is_some() {
+        return (watch_beside_edit(view, record, answer, now), None);
+    }
+    let Some(mut release) = record.committed.take_if(|release| release.phase.is_watched()) else {
         return (record, None);
     };
     let revisions = answer.map(|answer| &answer.earlier);
@@ -124,6 +126,14 @@ pub(super) fn watch(
     } else {
         verdict
     };
+    own_changes::watch(
+        view,
+        &record,
+        &mut release,
+        failure.as_ref().filter(|_| is_explained && drift.is_none()),
+        answer,
+        now,
+    );
     let mut progress = loss.map_or_else(
         || progress(view, &release, &verdict, failure.as_ref(), now),
         |loss| (ClusterUnreachable, loss.clone()),
@@ -141,7 +151,8 @@ pub(super) fn watch(
     let is_own_fault = is_what_runs && (verdict.state > State::Applied || is_unready_without_pods);
     // A crash also stops when another version replaces its pods, which says nothing in favour of the release.
     let is_seen = drift.is_none() && verdict.state != State::Unknown;
-    let is_failing = is_troubled && (is_what_runs || failing_pods.is_some());
+    let has_failed_job = failing_pods.is_some() && failed_job(view, &record, &release, now);
+    let is_failing = has_failed_job || (is_troubled && (is_what_runs || failing_pods.is_some()));
     let mut watch = Watch {
         progress,
         has_failed: failure.is_some(),
@@ -166,6 +177,22 @@ pub(super) fn watch(
         None => Some(release),
     };
     (record, Some(watch))
+}
+
+/// Goes on watching Konfidence's own fields while another writer's values wait for a person. An app adopts those instead (V100).
+fn watch_beside_edit(view: &View, record: Record, answer: Option<&Answer>, now: Timestamp) -> Record {
+    let beside = record.committed.as_ref().zip(record.edit.as_ref()).filter(|_| view.app.is_none());
+    let Some((release, edit)) = beside else { return record };
+    let Some(own) = own_changes::remaining(view, release, &edit.values, now) else { return record };
+    let mixed = Release { values: edit.values.clone(), is_adopted: true, own: Some(own), ..release.clone() };
+    let (watched, _) = watch(view, Record { committed: Some(mixed), edit: None, ..record.clone() }, answer, now);
+    let committed = watched.committed.map(|it| Release { values: release.values.clone(), is_adopted: false, ..it });
+    Record { committed, ..record }
+}
+
+fn failed_job(view: &View, record: &Record, release: &Release, now: Timestamp) -> bool {
+    let whole = with_all_components(view, release);
+    ReleaseCheck::new(&view.target, &whole, &record.charts, None, now).failed_job(&view.observed).is_some()
 }
 
 /// Returns a release with the same values that has changed every component, so that all of their pods count as its own.
@@ -266,11 +293,7 @@ fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&Stri
     let has_run = release.phase == Phase::Running;
     let unready = if has_run && view.is_active(&release.id) { Deploying } else { Updating };
     if let Some(failure) = failure {
-        let remark = if release.is_adopted {
-            "; Konfidence does not revert this version, because someone else committed it"
-        } else {
-            ""
-        };
+        let remark = own_changes::remark(view, release).map(|remark| format!("; {remark}")).unwrap_or_default();
         return (if unready == Deploying { Deploying } else { DeploymentStalled }, format!("{failure}{remark}"));
     }
     if !has_run {

@@ -10,7 +10,7 @@ use konfidence_types::deployer::DeployerReason::{GitFailed, WaitingForMerge};
 use kube::ResourceExt;
 
 use super::goal::{self, Goal};
-use super::{Obstacle, arrival, eligibility, forms, guards, hotfixes, message, release, vectors};
+use super::{Obstacle, arrival, eligibility, forms, guards, hotfixes, message, own_changes, release, vectors};
 use crate::PullRequestState::{Closed, Conflicting, Merged};
 use crate::branches::{self, Purpose};
 use crate::exchange::{Answer, Proposal, is_open};
@@ -245,9 +245,14 @@ fn waiting(view: &View, record: &mut Record, pending: &Pending, proposal: &Propo
 }
 
 pub(super) fn commit(view: &View, record: &mut Record, release: Release, answer: &Answer) {
-    let commit = agree(view, &answer.values, &release.values).then(|| answer.head.clone());
-    record.committed = Some(Release { commit, arrival: arrival::of(view, answer), ..release });
-    record.edit = None;
+    if let Some(failed) = record.committed.as_mut().filter(|_| release.is_partial) {
+        // No vector has these values, so the next read of git takes them for another writer's.
+        failed.own = None;
+    } else {
+        let commit = agree(view, &answer.values, &release.values).then(|| answer.head.clone());
+        record.committed = Some(Release { commit, arrival: arrival::of(view, answer), ..release });
+        record.edit = None;
+    }
     record.held = None;
     record.serial += 1;
 }
@@ -309,13 +314,14 @@ fn begin(
     // because the earlier stages' histories are asked for only then (V45).
     let was_known = |goal: &&Goal<'_>| view.record.versions.contains_key(&goal.stage_vector.vector);
     let goal = goal.filter(was_known).filter(|_| record.unversioned == view.record.unversioned)?;
-    if record.edit.is_none() && record.committed.as_ref().is_some_and(|committed| committed.id == goal.stage_vector.id)
-    {
+    let is_committed = record.committed.as_ref().is_some_and(|committed| committed.id == goal.stage_vector.id);
+    // A partial revert depends on the other writer's values, so those are recorded first.
+    if if goal.is_partial { record.edit != view.record.edit } else { record.edit.is_none() && is_committed } {
         return None;
     }
     let mut release = release::new(view, record, goal, answer, now);
     if agree(view, &answer.values, &release.values) {
-        if record.edit.is_some() && record.committed.is_some() {
+        if record.edit.is_some() && record.committed.is_some() && !goal.is_partial {
             if vectors::awaits_source(view, record) {
                 return None;
             }
@@ -325,13 +331,14 @@ fn begin(
         commit(view, record, release, answer);
         return None;
     }
-    if record.edit.as_ref().is_some_and(|edit| !view.is_resumed_since(edit.resumed.as_ref())) {
+    if record.edit.as_ref().is_some_and(|edit| !view.is_resumed_since(edit.resumed.as_ref())) && !goal.is_partial {
         return None;
     }
     if let Some(refusal) = guards::check(view, record, goal) {
         return Some(Obstacle::Write(refusal));
     }
     release.note = release::note_on_return(record).filter(|_| release.goes_back);
+    release.own = (!release.goes_back).then(|| own_changes::new(view, record, &release));
     release.phase = if view.target.pull_request { Phase::Proposing } else { Phase::Pushing };
     let attempt = fnv(&format!("{:?} {} {}", view.deployment_target.uid(), record.serial, answer.head), 8);
     let purpose = match release.goes_back {

@@ -98,14 +98,14 @@ impl ReleaseCheck<'_> {
 }
 
 /// One image in one workload.
-struct Use<'a> {
-    subject: String,
-    image: &'a str,
-    is_hook: bool,
+pub(super) struct Use<'a> {
+    pub(super) subject: String,
+    pub(super) image: &'a str,
+    pub(super) is_hook: bool,
 }
 
 /// Returns the images that Argo CD reports for what was not read: those of its last sync, and those of all its pods.
-fn reported<'a>(object: &Observed, application: &'a Body) -> Vec<Use<'a>> {
+pub(super) fn reported<'a>(object: &Observed, application: &'a Body) -> Vec<Use<'a>> {
     let mut uses = Vec::new();
     for synced in items(&argocd::result(application)["resources"]) {
         let subject = argocd::title(synced);

@@ -14,9 +14,11 @@
 //! | `statuses` | versions that only an applier's status shows |
 //! | `rendered` | those of them that an Application or a Kustomization renders, or only passes on |
 //! | `health` | no rows, but whether a version's own pods fail, or have never existed |
+//! | `crashes` | no rows, but what the watch of an active release asks |
 //! | `pods` | the rollouts and pods of the workloads, and whose fault a failure is |
 
 mod argocd;
+mod crashes;
 mod flux;
 mod health;
 mod images;
@@ -144,6 +146,8 @@ impl<'a> ReleaseCheck<'a> {
                 rows.extend(statuses::moved_on(self, component, &own, &rows));
                 // An earlier release of Konfidence may have taken a parent's sync for proof.
                 rows.retain(|row| !self.has_run() || row.is_unconfirmable);
+            } else if component.is_changed && !self.has_run() {
+                rows.extend(statuses::lagging_helm_releases(self, component, &own));
             }
             let is_seen = rows.iter().any(|row| row.state == State::Running);
             if is_seen || self.release.seen_in.contains_key(component.name) {

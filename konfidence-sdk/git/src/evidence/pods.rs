@@ -12,7 +12,7 @@ const SLOW: SignedDuration = SignedDuration::from_secs(30);
 
 impl ReleaseCheck<'_> {
     /// Returns whether the release has changed a workload. A new chart may change any.
-    fn has_changed(&self, workload: &Workload) -> bool {
+    pub(super) fn has_changed(&self, workload: &Workload) -> bool {
         self.changed().any(|component| component.image.is_none())
             || workload.images.iter().any(|image| self.is_new_image(image))
     }

@@ -29,6 +29,22 @@ pub(super) fn rows(check: &ReleaseCheck<'_>, component: &Component<'_>, observed
     rows.into_iter().map(|row| row.about(component)).collect()
 }
 
+/// Returns a row for a HelmRelease that still has the old value, although the workloads of another one show the new version.
+pub(super) fn lagging_helm_releases(
+    check: &ReleaseCheck<'_>,
+    component: &Component<'_>,
+    observed: &[&Observed],
+) -> Vec<Row> {
+    let releases = observed.iter().filter(|it| it.name.kind == Kind::HelmRelease);
+    let releases: Vec<_> = releases.filter_map(|it| Some((*it, it.body.as_ref()?))).collect();
+    let is_in_spec = |field: &&&GitField| {
+        releases.iter().filter(|(_, it)| fields::value_in_spec(field, &it.spec).is_some()).count() > 1
+    };
+    let rows =
+        component.fields.iter().filter(is_in_spec).flat_map(|field| of_field(check, component, field, &releases));
+    rows.filter(|row| row.state == State::Old).map(|row| row.about(component)).collect()
+}
+
 /// Returns a row if a status has shown the version before, and is now about another one (V94). `shown` are its present rows.
 ///
 /// An applier may get the next version before we have read that commit. Its health then says nothing about this release.

@@ -7,9 +7,11 @@ pub(crate) mod source;
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use konfidence_sdk_core::internal::eligibility::consent::is_by_hand;
 use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_STARTED, is_rollback};
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::marks::{AUTOMATIC, Abort, CLEARANCE, Marked, wanted_generation};
@@ -89,6 +91,8 @@ pub(crate) struct View {
     /// The Stage's Landscape.
     pub(crate) landscape: String,
     pub(crate) source: source::Source,
+    /// While a watched release is in trouble: the other apps of the stage that fail, and since when.
+    pub(crate) failing_apps: Vec<(String, Timestamp)>,
     /// The promotion that has written the wanted vector.
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     /// The source of that promotion, if that is a template which records tags.
@@ -144,7 +148,7 @@ impl View {
         started.map(|started| started.from).or_else(in_git).filter(|_| self.is_rollback())
     }
 
-    /// Returns whether the Stage asks for an earlier vector because a policy's watch has failed (G54).
+    /// Returns whether the Stage asks for an earlier vector because a watch has failed (G54, V97).
     pub(crate) fn is_recall(&self) -> bool {
         self.is_rollback() && self.promotion.as_ref().is_some_and(|promotion| promotion.has(&AUTOMATIC))
     }
@@ -240,6 +244,7 @@ pub(crate) async fn load(
         app: None,
         landscape: grants.landscape.clone(),
         source: source::Source::default(),
+        failing_apps: Vec::new(),
         record_fault,
         record,
         stage,
@@ -252,7 +257,24 @@ pub(crate) async fn load(
     form.observe(Clusters { domain, read, kubeconfigs, is_granted: &is_granted }, &mut view).await?;
     form.add_promotion(read, &mut view, &grants.parent, memory).await?;
     view.source = Box::pin(source::load(domain, read, &view, &grants)).await?;
+    Box::pin(source::add_requested_rollbacks(read, &mut view, &grants.parent)).await?;
+    view.failing_apps = failing_apps(read, key, &view.record).await?;
     Ok(Some(view))
+}
+
+async fn failing_apps(
+    read: &Read<'_>,
+    key: &Key<Stage>,
+    record: &Record,
+) -> Result<Vec<(String, Timestamp)>, StoreError> {
+    let release = record.committed.as_ref().filter(|release| release.timers.trouble_since.is_some());
+    if release.and_then(|release| release.own.as_ref()).is_none_or(|own| own.outcome.is_some()) {
+        return Ok(Vec::new());
+    }
+    let stages = read.list(&Query::<Stage>::within(key.namespace())).await?.items;
+    let others = stages.iter().filter(|stage| stage.name_any() != key.name());
+    let since = |stage: &Stage| Some(Ledger::of(stage).entries.into_iter().next()?.failure?.since);
+    Ok(others.filter_map(|stage| Some((stage.name_any(), since(stage)?))).collect())
 }
 
 fn is_about_to_push(record: &Record, last: Option<&(Exchange, JobAttempt<Arc<Answer>, Fault>)>) -> bool {

@@ -4,13 +4,19 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::holds::{HELD, OFFER, promoted_by};
+use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, ROLLBACK_REQUESTED, Rollback};
+use konfidence_sdk_core::internal::marks::{Marked, vector_history};
 use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_sdk_core::store::{Index, Query, StoreError, Strict};
+use konfidence_types::Conditions;
 use konfidence_types::VectorPromotion;
+use konfidence_types::condition_type::READY;
+use konfidence_types::deployer::DeployerReason::{
+    ClusterUnreachable, GitFailed, Held, WaitingForMerge, WaitingForPolicy,
+};
 use konfidence_types::git::GitTarget;
 use kube::ResourceExt;
 
@@ -22,6 +28,8 @@ use crate::fault::Fault;
 use crate::grants::Grants;
 use crate::observe::Observed;
 use crate::record::Record;
+use crate::settings_and_setup::flow_to;
+use crate::settings_and_setup::internal::flow_of;
 use crate::{GitReleases, access, evidence};
 
 const PROMOTIONS_BY_CONFIG: Index<Strict<VectorPromotion>> = Index::<Strict<VectorPromotion>>::new("config", |it| {
@@ -37,6 +45,8 @@ pub(crate) struct Source {
     /// Why its cluster cannot be read.
     pub(crate) loss: Option<String>,
     pub(crate) is_connecting: bool,
+    /// Whether the admin has meant the controllers to read pods.
+    pub(crate) expects_pods: bool,
     /// The places in git of the source, and of the stages before it.
     pub(crate) branches: Vec<Branch>,
     /// The two stages whose configuration is compared. Unlike the rest, this is there before a version is promoted.
@@ -65,6 +75,15 @@ impl View {
         let source = self.source_name().and_then(find);
         let chain = std::iter::successors(source, move |stage| find(named_by(stage.target.as_ref()?)?));
         chain.take(self.siblings.len())
+    }
+
+    /// Returns the other stages whose failures and rollbacks hold a version in this one (V98).
+    pub(crate) fn holding_stages(&self) -> impl Iterator<Item = &Sibling> {
+        self.siblings.iter().filter(|sibling| {
+            let Some(target) = &sibling.target else { return false };
+            target.flow.as_ref().is_none_or(|flow| flow.holds_others != Some(false))
+                || self.earlier_stages().any(|earlier| earlier.name == sibling.name)
+        })
     }
 
     /// Returns the versions that an app had at its set-up in the stages after this one.
@@ -122,6 +141,32 @@ pub(super) async fn load(
     Ok(source)
 }
 
+/// Adds the rollbacks that people have asked for in other stages, and that promotion has not shown on their Stages (V76).
+///
+/// That domain may be down. It starts no release then, so this is read only for one that has been waiting.
+pub(super) async fn add_requested_rollbacks(read: &Read<'_>, view: &mut View, project: &str) -> Result<(), StoreError> {
+    let wanted = view.deployments.iter().find(|deployment| deployment.name_any() == view.wanted.id);
+    let reason = wanted.and_then(|deployment| deployment.condition(READY)).map(|ready| &*ready.reason);
+    let has_waited = [WaitingForPolicy, WaitingForMerge, Held, ClusterUnreachable, GitFailed]
+        .iter()
+        .any(|it| Some(it.as_str()) == reason);
+    if !has_waited || !view.has_candidate() || view.source_name().is_none() {
+        return Ok(());
+    }
+    let app = view.app.as_ref().map(|_| view.stage.name_any());
+    for sibling in &mut view.siblings {
+        let Some(stage) = sibling.stage.as_mut().filter(|stage| !stage.has(&ROLLBACK_REQUESTED)) else { continue };
+        let config = app.as_ref().map_or(flow_to(&sibling.name), |app| flow_of(app, &sibling.name));
+        let promotions = read.live().list(&Query::within(project).by(PROMOTIONS_BY_CONFIG, &config)).await?.items;
+        let waiting = promotions.iter().filter(|it| it.has(&ROLLBACK_FROM) && !Phase::of_promotion(it).is_terminal());
+        let newest = waiting.max_by_key(|promotion| promotion.spec.sequence);
+        if let Some(rollback) = newest.and_then(|it| Rollback::of(it, &**stage, &vector_history(stage))) {
+            Arc::make_mut(stage).put(&ROLLBACK_REQUESTED, Some(&rollback));
+        }
+    }
+    Ok(())
+}
+
 fn sides(view: &View, grants: &Grants) -> Option<Sides> {
     let source = view.earlier_stages().next()?;
     Some(Sides {
@@ -151,6 +196,7 @@ async fn observe_source(domain: &GitReleases, read: &Read<'_>, stage: &Sibling, 
     let Ok(access) = grants.admit(target) else { return };
     let Ok((_, kubeconfigs)) = grants.open(access) else { return };
     let is_granted = |namespace: &str| access::may_read_pods(access, namespace);
+    source.expects_pods = access.observe.iter().any(|entry| entry.starts_with("Pod/"));
     source.target.clone_from(target);
     evidence::learning::complete(&mut source.target, &Record::of(deployment_target).images);
     let clusters = Clusters { domain, read, kubeconfigs, is_granted: &is_granted };

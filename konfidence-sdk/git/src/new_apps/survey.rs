@@ -53,6 +53,8 @@ pub(super) async fn run(
     const CONNECTING: &str = "a cluster has not answered yet";
     let Inputs { project, record, allowed, secret, landscapes, targets } = &*inputs;
     let apps = record.file.as_deref().and_then(Apps::parse).ok_or(UNFINISHED)??;
+    let may_read_pods = crate::settings_and_setup::may_read_pods(allowed, "*");
+    let apps = if record.hides_pods { apps.without_pods() } else { apps };
     let secret = secret.as_ref().ok_or(UNFINISHED)?;
     let clusters = ports.clusters.as_deref().ok_or(
         "no cluster can be read, because the program that embeds the SDK \
@@ -84,7 +86,6 @@ pub(super) async fn run(
         let search = Search::read(&expansion, git, clusters, secret, &record.search_namespaces).await?;
         expansion.find_matches(&search.ok_or(CONNECTING)?, &trees, &recorded);
         let changes = expansion.changes(targets, landscapes)?;
-        let may_read_pods = crate::settings_and_setup::may_read_pods(allowed, "*");
         let overlaps = expansion.examine(clusters, secret, may_read_pods, now).ok_or(CONNECTING)?.overlaps;
         let (joining, waiting) =
             expansion.joining(&Circumstances { changes: &changes, recorded: &recorded, allowed, overlaps: &overlaps });

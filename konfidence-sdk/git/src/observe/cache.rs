@@ -37,7 +37,7 @@ struct State {
 }
 
 struct Entry {
-    /// The workload of a pod, or the HelmRelease of a workload.
+    /// The workload of a pod, the CronJob of a Job, or the HelmRelease of a workload.
     owner: Box<str>,
     /// As text, an object takes a tenth of the memory.
     json: Box<str>,
@@ -206,7 +206,10 @@ impl State {
             match self.get(&format!("{:?}", name.kind), &name.namespace, &name.name) {
                 Some(body) => {
                     let cluster = observed.name.cluster.clone();
-                    observed.workloads.push(Workload { cluster, ..Workload::new(name, &body, &pods) });
+                    let is_scheduled = name.kind == WorkloadKind::CronJob;
+                    let jobs =
+                        if is_scheduled { self.owned_by("Job", &name.namespace, &name.name) } else { Vec::new() };
+                    observed.workloads.push(Workload { cluster, ..Workload::new(name, &body, &pods).with_jobs(&jobs) });
                 }
                 None => observed.missing.push(name),
             }
@@ -230,6 +233,9 @@ fn owner<'a>(kind: &str, metadata: &'a Value) -> &'a str {
         let controller = owners.iter().find(|owner| owner["controller"] == true).or(owners.first());
         let name = controller.map_or("", |owner| text(&owner["name"]));
         return name.strip_suffix(&format!("-{}", text(&metadata["labels"]["pod-template-hash"]))).unwrap_or(name);
+    }
+    if let Some(schedule) = items(&metadata["ownerReferences"]).iter().find(|owner| owner["kind"] == "CronJob") {
+        return text(&schedule["name"]);
     }
     let of_hook = metadata["annotations"].get("helm.sh/hook").map(|_| ANY_OWNER);
     metadata["labels"]["helm.toolkit.fluxcd.io/name"].as_str().or(of_hook).unwrap_or_default()

@@ -181,6 +181,22 @@ impl Observed {
         kinds
     }
 
+    /// Returns all that it applies, as `KIND NAMESPACE/NAME`. `None`: it has no list of only this stage's resources.
+    pub(crate) fn resources(&self) -> Option<BTreeSet<String>> {
+        let body = self.body.as_ref().filter(|_| self.neighbours.is_none() && self.shared_with.is_none())?;
+        let listed: BTreeSet<_> = match self.name.kind {
+            Kind::Application if argocd::cannot_compare(body) => return None,
+            Kind::Application => argocd::resources(body).map(argocd::title).collect(),
+            // Flux renews the list of a HelmRelease only after an upgrade that has succeeded.
+            Kind::HelmRelease if condition(body, "Ready")["status"] != "True" => return None,
+            Kind::HelmRelease | Kind::Kustomization => {
+                flux::applied(body).map(|[_, kind, namespace, name]| format!("{kind} {namespace}/{name}")).collect()
+            }
+            Kind::Deployment | Kind::StatefulSet => return None,
+        };
+        (!listed.is_empty()).then_some(listed)
+    }
+
     /// Returns the namespace to which it deploys, if that is in this cluster.
     pub(crate) fn pod_namespace(&self) -> Option<&str> {
         let body = self.body.as_ref()?;

@@ -55,7 +55,8 @@ impl<'a> Observer<'a> {
         let helm_release = observed.body.clone().filter(|_| observed.name.kind == Kind::HelmRelease);
         let mut kinds = Vec::from(WorkloadKind::ALL);
         kinds.retain(|kind| helm_release.is_some() || listed.iter().any(|workload| workload.kind == *kind));
-        for kind in [None].into_iter().chain(kinds.iter().copied().map(Some)) {
+        let jobs = kinds.contains(&WorkloadKind::CronJob).then_some(WorkloadKind::Job);
+        for kind in [None].into_iter().chain(kinds.iter().copied().chain(jobs).map(Some)) {
             if !self.list(namespace, kind).await? {
                 return Ok(false);
             }
@@ -67,7 +68,9 @@ impl<'a> Observer<'a> {
                 let is_listed = listed.contains(&name);
                 listed.retain(|other| *other != name);
                 if is_listed || helm_release.as_ref().is_some_and(|release| flux::installs(release, body)) {
-                    observed.workloads.push(Workload::new(name, body, all(None)));
+                    observed
+                        .workloads
+                        .push(Workload::new(name, body, all(None)).with_jobs(all(Some(WorkloadKind::Job))));
                 }
             }
         }

@@ -70,6 +70,12 @@ pub(crate) struct Workload {
     pub(crate) is_hook: bool,
     pub(crate) progress: Progress,
     pub(crate) pods: Vec<Pod>,
+    /// Only for a StatefulSet.
+    pub(crate) generation: Option<i64>,
+    /// Whether it is a Job that has completed.
+    pub(crate) is_complete: bool,
+    /// For a CronJob: its last Job that has ended.
+    pub(crate) last_job: Option<Box<Self>>,
 }
 
 #[derive(Clone, Debug)]
@@ -89,8 +95,12 @@ pub(crate) struct Pod {
 impl Pod {
     /// Returns the trouble of a container that is down, or else of one that has not recovered yet.
     pub(crate) fn trouble(&self, now: Timestamp) -> Option<&Trouble> {
-        let present = self.troubles.iter().filter(|it| it.recovery.is_none_or(|(_, recovered)| now < recovered));
-        present.max_by_key(|trouble| trouble.recovery.map_or(Timestamp::MAX, |(crashed, _)| crashed))
+        self.troubles(now).max_by_key(|trouble| trouble.recovery.map_or(Timestamp::MAX, |(crashed, _)| crashed))
+    }
+
+    /// Returns the troubles of its containers that have not recovered yet.
+    pub(crate) fn troubles(&self, now: Timestamp) -> impl Iterator<Item = &Trouble> {
+        self.troubles.iter().filter(move |it| it.recovery.is_none_or(|(_, recovered)| now < recovered))
     }
 }
 
@@ -115,9 +125,23 @@ impl Workload {
                 .map(|(key, _)| key)
                 .any(|key| key == "helm.sh/hook" || key == "argocd.argoproj.io/hook"),
             pods: own.into_iter().map(|pod| pod_of(&name, body, pod)).collect(),
+            generation: body.metadata.generation.filter(|_| name.kind == WorkloadKind::StatefulSet),
+            is_complete: name.kind == WorkloadKind::Job && condition(body, "Complete")["status"] == "True",
+            last_job: None,
             progress,
             name,
         }
+    }
+
+    /// Notes the last of `jobs` that this CronJob has started, and that has ended.
+    pub(super) fn with_jobs(self, jobs: &[Body]) -> Self {
+        let has_ended = |job: &&Body| ["Complete", "Failed"].iter().any(|end| condition(job, end)["status"] == "True");
+        let own = jobs.iter().filter(|job| is_owner(&self.name, job)).filter(has_ended);
+        let last_job = own.max_by_key(|job| (job.metadata.creation_timestamp.clone(), job.name())).map(|job| {
+            let name = WorkloadName { kind: WorkloadKind::Job, name: job.name().into(), ..self.name.clone() };
+            Box::new(Self::new(name, job, &[]))
+        });
+        Self { last_job, ..self }
     }
 
     /// Returns what identifies it in a baseline.

@@ -144,9 +144,63 @@ pub(crate) struct Release {
     /// Its merge, if its pull request was held at the time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forced: Option<ForcedMerge>,
+    /// What Konfidence has written and may take back. An adoption has that of the release before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) own: Option<Box<OwnChange>>,
+    /// Whether it reverts only Konfidence's own fields. Git then has a vector that is new, like another writer's (V100).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_partial: bool,
+}
+
+/// The fields that a promotion has written, and what their watch has seen (V97).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct OwnChange {
+    /// The values that those fields had before.
+    pub(crate) previous: Values,
+    /// How long the watch lasts after the activation.
+    pub(crate) watch: SignedDuration,
+    /// Its end, if the release was active before an adoption took its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) watch_ends: Option<Timestamp>,
+    /// The Jobs that were seen, each with whether it had a new image. Appliers delete the Jobs of hooks.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) jobs: BTreeMap<String, bool>,
+    /// If it changes a chart: what the appliers had before, provided that they keep lists (V101).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) inventory: Option<Inventory>,
+    /// Whether that chart has failed, and has changed nothing that keeps data.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_chart_harmless: bool,
+    /// What follows from its failure, where an abort cannot say that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outcome: Option<Outcome>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Outcome {
+    /// It is to be reverted, because of this failure.
+    Revert(String),
+    /// It stays in spite of a failure, for this reason.
+    Keep(String),
+}
+
+/// What the appliers of a stage list.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Inventory {
+    /// As `KIND NAMESPACE/NAME`.
+    pub(crate) resources: BTreeSet<String>,
+    /// The generation of each StatefulSet, and each image of a database.
+    pub(crate) stores: BTreeSet<String>,
 }
 
 impl Release {
+    /// Returns the failure for which Konfidence's own fields are to be reverted without an abort.
+    pub(crate) fn late_failure(&self) -> Option<&String> {
+        if let Outcome::Revert(reason) = self.own.as_ref()?.outcome.as_ref()? { Some(reason) } else { None }
+    }
+
     /// Returns the release after `event`. `None`: it has ended.
     pub(crate) fn after(self, event: Event) -> Option<Self> {
         let phase = self.phase.after(event)?;

@@ -6,6 +6,7 @@ mod links;
 mod runs;
 mod text;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -19,7 +20,6 @@ use konfidence_sdk_core::internal::marks::{Marked, REQUESTED_BY, ROLLBACK, is_ro
 use konfidence_sdk_core::internal::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::promotion::split_vector;
-use konfidence_sdk_impact::judge::risk_of_tags;
 use konfidence_types::{Stage, VectorPromotion};
 use kube::ResourceExt;
 pub(crate) use links::{filled_url, is_link};
@@ -97,7 +97,7 @@ pub struct Review {
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[non_exhaustive]
 pub struct RollbackReason {
-    /// The user. `None`: a policy's watch has failed.
+    /// The user. `None`: a watch has failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
     /// The reason.
@@ -106,7 +106,7 @@ pub struct RollbackReason {
 
 impl std::fmt::Display for RollbackReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} has asked for this rollback: {}", self.by.as_deref().unwrap_or("a policy"), self.reason)
+        write!(f, "{} has asked for this rollback: {}", self.by.as_deref().unwrap_or("Konfidence"), self.reason)
     }
 }
 
@@ -253,12 +253,26 @@ fn of_versions(
     let stage = &target.landscape;
     let mut warnings = Vec::new();
     for change in changes {
-        warnings.extend(of_change(change, &target.ledger));
+        warnings.extend(
+            crate::candidates::dangers(&target.ledger, None, std::slice::from_ref(change))
+                .into_iter()
+                .map(|it| it.text),
+        );
+        warnings.extend(against_tags(change));
         warnings.extend(lost_hotfix(change, &target.ledger, stage));
     }
     for objection in objections(promotion, target, others) {
         if !warnings.contains(&objection) {
             warnings.push(objection);
+        }
+    }
+    // The runs name the failures of this very vector.
+    let has_run_of = |name: &String| others.iter().any(|it| it.landscape == *name && it.ledger.entry(vector).is_some());
+    let failures =
+        target.ledger.holding_failures().filter(|it| it.is_brought_by(changes) && !target.is_rolled_back_by(promotion));
+    for failure in failures.filter(|it| it.vector != *vector || !has_run_of(&it.stage)).map(ToString::to_string) {
+        if !warnings.contains(&failure) {
+            warnings.push(failure);
         }
     }
     warnings
@@ -282,14 +296,39 @@ fn objections(promotion: &VectorPromotion, target: &LandscapeStage, others: &[&L
     found.map(|objection| objection.text).collect()
 }
 
-/// Returns what the tags of `vector` say against it in `target`: a downgrade, an app's lost hotfix, or a version that a database does not survive.
-pub fn warnings_of_versions(vector: &str, target: &LandscapeStage, source: Option<&LandscapeStage>) -> Vec<String> {
-    let next = [target].into_iter().chain(source).find_map(|landscape_stage| landscape_stage.ledger.versions(vector));
-    let changes = committed_changes(&target.ledger.present().unwrap_or_default(), &next.unwrap_or_default());
-    // With `components`, the guard of V25 names a hotfix.
-    let hotfixes =
-        changes.iter().filter_map(|change| target.app().and(lost_hotfix(change, &target.ledger, "this stage")));
-    changes.iter().flat_map(|change| of_change(change, &target.ledger)).chain(hotfixes).collect()
+/// What the versions of a vector say against it in one stage.
+#[derive(Default)]
+pub struct Concerns {
+    /// The downgrades.
+    pub warnings: Vec<String>,
+    /// The hotfixes of an app that may be lost.
+    pub hotfixes: Vec<String>,
+    /// The dangers to data.
+    pub dangers: Vec<String>,
+    /// The versions that have failed, here or in another stage.
+    pub failures: Vec<String>,
+}
+
+impl Concerns {
+    /// Returns those about `vector` in `target`.
+    pub fn of(vector: &str, target: &LandscapeStage, source: Option<&LandscapeStage>) -> Self {
+        let next = [target].into_iter().chain(source).find_map(|it| it.ledger.versions(vector));
+        let changes = committed_changes(&target.ledger.present().unwrap_or_default(), &next.unwrap_or_default());
+        let dangers =
+            crate::candidates::dangers(&target.ledger, source.map(|it| (&*it.landscape, &*it.stage)), &changes);
+        let failures = target.ledger.holding_failures().chain(source.into_iter().flat_map(|it| &it.ledger.failures));
+        let failures: BTreeSet<_> = failures.filter(|it| it.is_brought_by(&changes)).map(ToString::to_string).collect();
+        Self {
+            warnings: changes.iter().filter_map(against_tags).collect(),
+            // With `components`, the guard of V25 names a hotfix.
+            hotfixes: changes
+                .iter()
+                .filter_map(|it| target.app().and(lost_hotfix(it, &target.ledger, "this stage")))
+                .collect(),
+            dangers: dangers.into_iter().map(|danger| danger.text).collect(),
+            failures: failures.into_iter().collect(),
+        }
+    }
 }
 
 fn lost_hotfix(Change { component, from, to, .. }: &Change, ledger: &Ledger, stage: &str) -> Option<String> {
@@ -297,12 +336,9 @@ fn lost_hotfix(Change { component, from, to, .. }: &Change, ledger: &Ledger, sta
     Some(format!("the hotfix {component} {from} in {stage} is lost, unless {to} has the same fix"))
 }
 
-fn of_change(Change { component, from, to, .. }: &Change, ledger: &Ledger) -> impl Iterator<Item = String> {
+fn against_tags(Change { component, from, to, .. }: &Change) -> Option<String> {
     let [from, to] = [from, to].map(|version| tag(version.as_deref().unwrap_or_default()));
-    let risk = ledger.databases.get(component).and_then(|image| risk_of_tags(image, from, to));
-    risk.map(|risk| format!("this release {risk}"))
-        .into_iter()
-        .chain(tags::against_change(component, from, to).filter(|_| from != to))
+    tags::against_change(component, from, to).filter(|_| from != to)
 }
 
 /// Names the files that have changed with a version, for a review that has no list of keys.

@@ -84,7 +84,7 @@ fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, n
     let has_failed = entry.is_some_and(|entry| entry.failing.is_some())
         || Abort::of(stage, vector).is_some()
         || (reported(STALLED).is_some() && !was_active)
-        || (is_wanted && Recall::of(stage).is_some());
+        || Recall::of(stage).is_some_and(|recall| recall.vector == vector);
     if has_failed || has_withdrawn(stage, vector) {
         run.has_failed = true;
         run.outcome = if has_failed { "has failed" } else { "was rolled back" }.into();

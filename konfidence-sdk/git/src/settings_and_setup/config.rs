@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use konfidence_sdk_base::document::{self, Mistake, read_names, read_stages};
 use konfidence_sdk_core::registry::Reference;
 use konfidence_types::git::{GitField, GitTarget};
+use konfidence_types::policy::StagePolicySpec;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::apps::gates::Gates;
 use super::naming::is_unversioned;
-use super::stages::{StageReader, stage_entry};
+use super::stages::{StageReader, forget_pods, stage_entry};
 use crate::{access, fields};
 
+pub(super) const DEFAULT_INSTALLATION: &str = "konfidence-system/konfidence";
 /// Stands in `components` for a chart whose version CI or a person names.
 pub(super) const CHART: &str = "chart";
 
@@ -38,9 +41,8 @@ struct File {
     /// The users who may push besides the account `konfidence-pusher`, such as the OpenID subjects of CI jobs.
     #[serde(default, deserialize_with = "read_names")]
     pushers: Vec<String>,
-    /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: no.
-    #[serde(default)]
-    require_running_pod: bool,
+    /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: yes.
+    require_running_pod: Option<bool>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -48,6 +50,9 @@ struct File {
 pub(super) struct Repository {
     /// Its HTTPS URL, without credentials.
     url: String,
+    /// Whether credentials may be sent to an `http://` URL that is not on the loopback interface. Absent: no.
+    #[serde(default)]
+    plain_http: bool,
     /// The branch that is written. Absent: `main`.
     branch: Option<String>,
     /// The API for pull requests: `github`, `gitlab` or `gitea`. github.com and gitlab.com need none.
@@ -67,6 +72,7 @@ impl Repository {
         let mut target = GitTarget::default();
         target.url.clone_from(&self.url);
         target.branch = branch.or(self.branch.as_ref()).map_or("main", String::as_str).into();
+        target.plain_http = self.plain_http;
         target.author.clone_from(&self.author);
         target.message.clone_from(&self.message);
         target.gate_all_pull_requests = self.gate_all_pull_requests;
@@ -119,6 +125,8 @@ pub struct Stage {
     pub name: String,
     /// Its place in git.
     pub target: GitTarget,
+    /// The policy for its soak, if it has one.
+    pub policy: Option<StagePolicySpec>,
 }
 
 impl Stage {
@@ -189,7 +197,7 @@ impl File {
                 return Err(Mistake::new(place, why));
             }
         }
-        Ok(Stage { name: name.into(), target })
+        Ok(Stage { name: name.into(), policy: Gates::default().policy(name, &target)?, target })
     }
 }
 
@@ -218,7 +226,7 @@ impl Project {
         let mut reader = StageReader {
             project: &file.project,
             git: &file.git,
-            requires_running_pod: file.require_running_pod,
+            requires_running_pod: file.require_running_pod.unwrap_or(true),
             merge_is_approval: false,
             earlier: Vec::new(),
         };
@@ -252,7 +260,7 @@ impl Project {
     }
 
     pub(super) fn without_stages(name: String, git: &Repository, installation: Option<&str>) -> Result<Self, Mistake> {
-        let installation = installation.unwrap_or("konfidence-system/konfidence").split_once('/');
+        let installation = installation.unwrap_or(DEFAULT_INSTALLATION).split_once('/');
         let (namespace, release) = installation.ok_or_else(|| {
             Mistake::new("installation", "write the Helm release of Konfidence's controllers as NAMESPACE/RELEASE")
         })?;
@@ -265,6 +273,13 @@ impl Project {
             components: BTreeMap::new(),
             pushers: Vec::new(),
         })
+    }
+
+    /// Returns the same project for controllers that may not read pods.
+    #[must_use]
+    pub fn without_pods(mut self) -> Self {
+        self.stages.iter_mut().for_each(|stage| forget_pods(&mut stage.target));
+        self
     }
 
     /// Returns whether CI names the versions of a component, because it has no tag or range to follow.

@@ -52,7 +52,7 @@ pub mod internal {
     };
     pub use crate::configuration::text::{ChangedKey, Configuration, configuration_lines};
     pub use crate::new_apps::APPS_JOINED;
-    pub use crate::review::{LandscapeStage, Review, RollbackReason, Run, review, warnings_of_versions};
+    pub use crate::review::{Concerns, LandscapeStage, Review, RollbackReason, Run, review};
     pub use crate::signals::{OutageCause, Signals, failed_release};
     pub use konfidence_sdk_base::document::is_empty as is_empty_file;
 

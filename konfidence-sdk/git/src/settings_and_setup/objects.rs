@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use konfidence_sdk_core::store::Namespace;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget, RECORD_TAGS};
@@ -10,7 +11,7 @@ use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::Project;
-use super::config::{CHART, Stage};
+use super::config::{CHART, DEFAULT_INSTALLATION, Stage};
 use super::stages::{namespace_of, rules_of};
 use crate::access;
 use crate::observe::{Kind, Name};
@@ -167,6 +168,31 @@ impl Project {
     pub(super) fn accounts(&self) -> Vec<Value> {
         let (home, release) = &self.installation;
         accounts_in(home, &["controllers", "git-controller"].map(|account| format!("{release}-{account}")))
+    }
+
+    /// Returns whether the file has the credentials stored in the namespace that the chart uses by default.
+    pub fn has_default_installation(&self) -> bool {
+        DEFAULT_INSTALLATION.split('/').next() == Some(&self.installation.0)
+    }
+
+    /// Refuses an `installation` without controllers. Anyone who can edit the file could otherwise have the credentials stored in
+    /// a namespace of their own. They could make a ServiceAccount there too, but none of the cluster's `bindings`.
+    pub fn require_installed(&self, bindings: &[ClusterRoleBinding]) -> Result<(), String> {
+        let accounts = self.accounts();
+        let mut subjects = bindings.iter().flat_map(|binding| binding.subjects.iter().flatten());
+        if subjects.any(|it| accounts.contains(&json!({"kind": it.kind, "namespace": it.namespace, "name": it.name}))) {
+            return Ok(());
+        }
+        let (namespace, release) = &self.installation;
+        Err(format!(
+            "`installation` in konfidence.yaml names the Helm release {release} in the namespace {namespace}, but no \
+             controllers of Konfidence are installed there, so the git credentials are not stored; correct that key"
+        ))
+    }
+
+    /// Returns the line of a plan that says where the credentials go.
+    pub fn describe_secret(&self) -> String {
+        format!("the git credentials are stored in the Secret {}/{}", self.installation.0, self.secret())
     }
 
     /// Refuses a live namespace that the project would use, if it belongs to another project or to another stage.

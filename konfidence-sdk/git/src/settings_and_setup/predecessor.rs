@@ -13,7 +13,7 @@ use crate::branches::{self, Purpose};
 use crate::decide::message::{is_of_release, is_of_return};
 use crate::exchange::leftovers;
 use crate::record::Record;
-use crate::{Git, GitError, HistoryRequest, PullRequest, Remote, access, fields};
+use crate::{GatesStatus, Git, GitError, HistoryRequest, PullRequest, Remote, access, fields};
 
 /// Number of the newest changes of the versions whose messages are read.
 const MAX_CHANGES: usize = 20;
@@ -41,6 +41,19 @@ impl OtherPullRequest {
              changes its status; {remedy}",
             self.request.url, self.title
         )
+    }
+
+    /// Sets its status to pending unless it goes back, because no gate of this project would ever do that. Returns a warning if
+    /// that fails.
+    pub async fn hold(&self, git: &dyn Git) -> Option<String> {
+        if self.goes_back {
+            return None;
+        }
+        let status = GatesStatus::closed(
+            "Another installation of Konfidence has opened this; close it, or run that installation",
+        );
+        let why = git.show_status(&self.remote, &self.request, &status).await.err()?;
+        Some(format!("warning: the pull request {} keeps its status, so close it yourself: {why}", self.request.url))
     }
 
     /// Closes it unless it goes back, and says what has happened.

@@ -36,6 +36,17 @@ macro_rules! stage_entry {
             #[schemars(with = "Option<String>")]
             #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
             timeout: Option<konfidence_types::GoDuration>,
+            /// How long a version has to run in the source stage before it enters this one, such as `1h`. Absent: two minutes,
+            /// which a comment that names the version skips.
+            #[schemars(with = "Option<String>")]
+            #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read")]
+            soak: Option<konfidence_types::GoDuration>,
+            /// How long after its activation a release is still reverted if its pods keep crashing. Absent: `10m`.
+            #[schemars(with = "Option<String>")]
+            #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read")]
+            watch: Option<konfidence_types::GoDuration>,
+            /// Whether a version that fails here is held in all other stages, and not only in those that follow. Absent: yes.
+            holds_others: Option<bool>,
         }
 
         impl $name {
@@ -48,6 +59,9 @@ macro_rules! stage_entry {
                     pull_request: *pull_request,
                     auto_merge: *auto_merge,
                     timeout: *timeout,
+                    soak: self.soak,
+                    watch: self.watch,
+                    holds_others: self.holds_others,
                 }
             }
         }
@@ -69,6 +83,9 @@ pub(super) struct Settings<'a> {
     pub(super) pull_request: bool,
     pub(super) auto_merge: bool,
     pub(super) timeout: Option<GoDuration>,
+    pub(super) soak: Option<GoDuration>,
+    pub(super) watch: Option<GoDuration>,
+    pub(super) holds_others: Option<bool>,
 }
 
 /// Reads the stages of one file, from the first to the last.
@@ -89,6 +106,11 @@ pub(super) fn namespace_of(project: &str, stage: &str) -> String {
 /// Returns the rules of the flow to a stage that a file has given.
 pub(super) fn rules_of(target: &GitTarget) -> GitFlow {
     target.flow.clone().unwrap_or_default()
+}
+
+/// Takes `requireRunningPod` out of a target whose project may not read pods.
+pub(super) fn forget_pods(target: &mut GitTarget) {
+    target.flow.get_or_insert_default().require_running_pod = false;
 }
 
 impl<'a> StageReader<'a> {
@@ -129,6 +151,8 @@ impl<'a> StageReader<'a> {
         let merge_approves = self.merge_is_approval && settings.pull_request && !settings.auto_merge;
         flow.require_approval = settings.approval.unwrap_or(flow.source.is_some() && !merge_approves);
         flow.require_running_pod = self.requires_running_pod;
+        (flow.soak, flow.watch) = (settings.soak, settings.watch);
+        flow.holds_others = settings.holds_others.filter(|holds| !holds);
         self.earlier.push(name);
         Ok(target)
     }

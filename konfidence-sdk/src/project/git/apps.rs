@@ -57,12 +57,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let landscapes = entry.landscapes().await?;
         let live = entry.targets(&landscapes).await?;
         expansion.keep_matches(&recorded(&live, &landscapes));
-        let mut changes = expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?;
         let namespace = entry.store.get_live(&Key::<Namespace>::cluster(&self.name)).await.ok().flatten();
-        if namespace
-            .and_then(|namespace| namespace.value(&GIT_SETUP))
-            .is_some_and(|record| record.follows(expansion.apps))
-        {
+        let record = namespace.and_then(|namespace| namespace.value(&GIT_SETUP)).unwrap_or_default();
+        for stage in expansion.stages.iter_mut().filter(|_| record.hides_pods) {
+            stage.target.flow.get_or_insert_default().require_running_pod = false;
+        }
+        let mut changes = expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?;
+        if record.follows(expansion.apps) {
             changes.new.clear();
         }
         Ok(changes)

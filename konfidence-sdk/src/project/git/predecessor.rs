@@ -16,6 +16,8 @@ use crate::store::Query;
 pub(super) struct Predecessor {
     /// Whether the project is new to this cluster, although Konfidence has committed to its files.
     pub(super) is_rebuilt: bool,
+    /// A sentence about the stages that may have been frozen, and would now take the next version by themselves.
+    pub(super) loosened: Option<String>,
     /// The lines for the plan.
     pub(super) lines: Vec<String>,
     /// Their open pull requests.
@@ -28,11 +30,11 @@ impl Predecessor {
         self.pull_requests.iter().any(|request| !request.goes_back)
     }
 
-    /// Closes the pull requests that neither revert nor roll back, and returns a line about each.
-    pub(super) async fn close_pull_requests(&self, git: &dyn Git) -> Vec<String> {
+    /// Closes the pull requests that neither revert nor roll back, or else sets their status to pending. Returns what to tell.
+    pub(super) async fn stop_pull_requests(&self, git: &dyn Git, may_close: bool) -> Vec<String> {
         let mut lines = Vec::new();
         for request in &self.pull_requests {
-            lines.extend(request.close(git).await);
+            lines.extend(if may_close { request.close(git).await } else { request.hold(git).await });
         }
         lines
     }
@@ -64,7 +66,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             && let Some(commit) = commit_of_konfidence(git, secret, &of_written).await
         {
             found.is_rebuilt = true;
-            found.lines = of_rebuild(&commit, &written);
+            found.lines.push(of_rebuild(&commit));
+            found.loosened = of_lost_freezes(&written);
         }
         let all: Vec<_> = targets.iter().map(|(_, target)| *target).collect();
         let stored = if all.iter().any(|it| it.pull_request) { entry.targets(&landscapes).await? } else { Vec::new() };
@@ -77,23 +80,25 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     }
 }
 
-fn of_rebuild(commit: &str, written: &[&(&str, &GitTarget)]) -> Vec<String> {
-    let mut lines = vec![format!(
+fn of_rebuild(commit: &str) -> String {
+    format!(
         "warning: this project is new to the cluster, but Konfidence has already released to its files (commit \
          {commit}); git does not have the freezes, rejections, approvals, overrides, histories, notifiers and \
          hand-written policies of that installation, so restore its backup instead if you have one (docs/backup.md)"
-    )];
+    )
+}
+
+fn of_lost_freezes(written: &[&(&str, &GitTarget)]) -> Option<String> {
     let is_automatic = |target: &GitTarget| target.flow.as_ref().is_some_and(|flow| !flow.require_approval);
     let mut automatic: Vec<_> = written.iter().filter(|(_, it)| is_automatic(it)).map(|(stage, _)| *stage).collect();
     automatic.sort_unstable();
     automatic.dedup();
-    lines.extend((!automatic.is_empty()).then(|| {
+    (!automatic.is_empty()).then(|| {
         format!(
-            "warning: each next version goes to {} as soon as the gates in konfidence.yaml allow it, also where that \
+            "each next version goes to {} as soon as the gates in konfidence.yaml allow it, also where that \
              was frozen; to hold those versions, give each such stage `approval: true` in konfidence.yaml now, run \
              `konfidence freeze` after the set-up, and then take that key out again",
             automatic.join(" and ")
         )
-    }));
-    lines
+    })
 }

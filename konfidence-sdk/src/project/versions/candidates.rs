@@ -52,7 +52,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         request: &Request,
     ) -> Result<Endorsed, ProjectError> {
         let review = self.candidate(app, stage, version).await?;
-        let mut request = request.clone();
+        let mut request = Request { has_code: true, ..request.clone() };
         request.reviewed.get_or_insert(review.vector);
         self.approve(&review.promotion, &request).await
     }

@@ -202,7 +202,7 @@ fn state_in_git(landscape_stage: &LandscapeStage, vector: &str, is_failing: bool
         _ if edit(stage).is_some() => State::Running,
         Some(abort) if !abort.by.is_empty() => State::Aborted,
         Some(_) => State::Failed,
-        None if is_wanted && Recall::of(stage).is_some() => State::Failed,
+        None if Recall::of(stage).is_some_and(|recall| recall.vector == vector) => State::Failed,
         None if has_run && (is_failing || ready.reason == StageReason::ActiveVectorNotReady.as_str()) => {
             State::NotReady
         }
@@ -224,6 +224,7 @@ fn uncommitted(landscape_stage: &LandscapeStage, version: String) -> Next {
         Some(abort) if abort.by.is_empty() && has_failed(&abort.vector) => State::Failed,
         Some(_) => State::Aborted,
         None if Hold::of(stage).is_some() || landscape_stage.ledger.awaits_rollback => State::Held,
+        None if landscape_stage.ledger.awaits_source => State::WaitsForSource,
         None if request.is_some() => State::WaitsForMerge,
         None if reported(stage, STALLED).is_some() => State::Held,
         None => State::Deploying,

@@ -1,6 +1,7 @@
 //! Which of the promotions that wait for a Stage a person is asked about (V43).
 
-use konfidence_sdk_core::internal::eligibility::FAILING;
+use jiff::Timestamp;
+use konfidence_sdk_core::internal::eligibility::{FAILING, Wait};
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::holds::OFFER;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
@@ -28,7 +29,9 @@ pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &S
     let undoes_hotfix =
         promotion.has(&OFFER) && !Ledger::of(target).hotfixes.is_empty() && InGit::of(target).entry(vector).is_some();
     let has_failed = |source: &Stage| {
-        source.spec.vector != *vector
+        // The default wait goes on for a vector that the source has replaced.
+        let is_counting = || Wait::before(target, source, vector, Timestamp::MIN).is_some_and(Wait::is_counting);
+        (source.spec.vector != *vector && !is_counting())
             || Abort::of(source, vector).is_some()
             || reported(source, STALLED).is_some()
             || Ledger::of(source).entry(vector).is_some_and(|entry| entry.failing.is_some())

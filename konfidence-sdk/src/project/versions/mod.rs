@@ -157,6 +157,29 @@ impl Entry<'_> {
         landscape: &str,
         is_wanted: fn(&VectorPromotion, &LandscapeStage) -> bool,
     ) -> Result<Vec<Review>, ProjectError> {
+        let stages = self.stages_around(app, landscape).await?;
+        let (target, others): (Vec<_>, Vec<_>) =
+            stages.iter().partition(|landscape_stage| landscape_stage.landscape == landscape);
+        let Some(target) = target.first() else { return Ok(Vec::new()) };
+        let name = target.stage.name_any();
+        let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
+        let mut waiting = self.store.list(&query).await?.items;
+        waiting.retain(|promotion| is_wanted(promotion, target));
+        Ok(candidates::reviews_of(app, waiting, target, &others, self.promotions().clock().now()))
+    }
+
+    /// Returns the version of `promotion` with the code of its review.
+    pub(super) async fn code_of(&self, promotion: &VectorPromotion) -> Result<Option<String>, ProjectError> {
+        let place = &promotion.spec.target;
+        let stages = self.stages_around(&place.name, &place.landscape).await?;
+        let (target, others): (Vec<_>, Vec<_>) = stages.iter().partition(|stage| stage.landscape == place.landscape);
+        Ok(target
+            .first()
+            .map(|target| review(promotion, target, &others, None, self.promotions().clock().now()).version))
+    }
+
+    /// Returns the Stage of `app` in `landscape`, and those in the other Landscapes that the user may read.
+    async fn stages_around(&self, app: &str, landscape: &str) -> Result<Vec<LandscapeStage>, ProjectError> {
         let namespaces = self.promotions().stage_namespaces(self.project).await?.by_landscape;
         if !namespaces.contains_key(landscape) {
             return Err(ProjectError::UnknownLandscape { landscape: Key::new(self.project, landscape) });
@@ -166,14 +189,7 @@ impl Entry<'_> {
             let found = self.stage_of(app, name, namespace).await;
             stages.extend(if name == landscape { found? } else { unless_forbidden(found)? });
         }
-        let (target, others): (Vec<_>, Vec<_>) =
-            stages.iter().partition(|landscape_stage| landscape_stage.landscape == landscape);
-        let Some(target) = target.first() else { return Ok(Vec::new()) };
-        let name = target.stage.name_any();
-        let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
-        let mut waiting = self.store.list(&query).await?.items;
-        waiting.retain(|promotion| is_wanted(promotion, target));
-        Ok(candidates::reviews_of(app, waiting, target, &others, self.promotions().clock().now()))
+        Ok(stages)
     }
 
     /// Returns the Stage of an app, or else the only Stage of a Landscape without apps.

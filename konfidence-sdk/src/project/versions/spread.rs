@@ -53,6 +53,9 @@ impl Entry<'_> {
                 is_same_version(bad, own).then(|| format!("{} {}", change.component, tag(bad)))
             })
         };
+        let own = self.place(&target.landscape, &target.name).await?.git;
+        let flow = own.as_ref().and_then(|own| own.spec.git.as_ref()?.flow.as_ref());
+        let holds_others = flow.is_none_or(|flow| flow.holds_others != Some(false));
         let mut warnings = Vec::new();
         let held = Overrule::of(promotion).map(|overrule| overrule.vector).filter(|held| *held != from);
         if let Some((held, own)) = held.zip(all.get(&target.landscape)) {
@@ -80,8 +83,8 @@ impl Entry<'_> {
                 ));
                 continue;
             }
-            // A later stage does not take the version while this rollback waits, nor after it.
-            if follows(&all, name, &target.landscape) {
+            // No stage that this one holds takes the version while this rollback waits, nor after it.
+            if holds_others || follows(&all, name, &target.landscape) {
                 continue;
             }
             let started = is_on_its_way(stage).then(|| (&stage.spec.vector, format!("abort {subject}")));

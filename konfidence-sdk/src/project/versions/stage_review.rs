@@ -115,7 +115,8 @@ impl Entry<'_> {
                 else {
                     continue;
                 };
-                let consent: Vec<_> = self.risks(promotion).await?.into_iter().flat_map(|risk| risk.names).collect();
+                let consent: Vec<_> =
+                    self.risks(promotion, true).await?.into_iter().flat_map(|risk| risk.names).collect();
                 let reasons = [
                     (review.rollback.is_some(), "it is a rollback"),
                     (has_rollback, "a rollback of this app is waiting"),
@@ -125,7 +126,7 @@ impl Entry<'_> {
                     ),
                     (replaces_hotfix(&review, target), "it replaces a hotfix"),
                     (has_failed(&review, target), "this version has failed, or was rolled back"),
-                    (is_futile || !consent.is_empty(), "this version does not run well in the source stage"),
+                    (is_futile || !consent.is_empty(), "this version does not run well in another stage"),
                 ];
                 match reasons.into_iter().find(|(applies, _)| *applies) {
                     Some((_, reason)) => whole.left_out.push(LeftOut { review, reason: reason.into(), consent }),

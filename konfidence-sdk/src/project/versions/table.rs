@@ -242,8 +242,12 @@ impl Builder<'_> {
                     !stored.has(&ADOPTED) && !decisions::is_futile(stored, source, &landscape_stage.stage)
                 })
                 .partition(|(_, stored)| landscape_stage.is_rolled_back_by(stored));
-            let newest = releases.into_iter().min_by_key(|(_, stored)| is_renewal(stored));
-            for (shown, stored) in rollbacks.into_iter().take(1).chain(newest) {
+            let newest = releases.iter().copied().min_by_key(|(_, stored)| is_renewal(stored));
+            // An older one that is approved starts as soon as its gates open, while the newest still waits for a person.
+            let lacks_approval = |shown: &PromotionOverview| shown.waits.iter().any(|wait| wait.reason == "Approval");
+            let approved = releases.iter().copied().find(|(shown, _)| !lacks_approval(shown));
+            let approved = approved.filter(|_| newest.is_some_and(|(shown, _)| lacks_approval(shown)));
+            for (shown, stored) in rollbacks.into_iter().take(1).chain(approved).chain(newest) {
                 let review = review(stored, landscape_stage, others, None, self.now);
                 let own_gates = gates.map(|gates| gates.of_promotion(&shown.name)).unwrap_or_default();
                 self.add_candidate(landscape_stage, &mut cells, (shown, own_gates), review);

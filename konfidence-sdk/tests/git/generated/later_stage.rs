@@ -29,7 +29,7 @@ impl Shop {
             COMPONENTS.map(|name| json!({"component": name, "file": FILE, "path": format!("spec.values.{name}")}));
         let git = json!({
             "url": URL, "branch": "main", "observe": ["Application/shop/prod"], "fields": fields,
-            "pullRequest": true, "flow": {"source": "dev"},
+            "pullRequest": true, "flow": {"source": "dev", "soak": "0s"},
         });
         let metadata = json!({"namespace": "prod", "name": "prod"});
         let spec = json!({"type": "konfidence.cloud/git", "connection": {"type": "local"}, "git": git});

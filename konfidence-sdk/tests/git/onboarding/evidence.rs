@@ -147,7 +147,7 @@ fn v94_the_health_of_the_next_chart_confirms_no_earlier_one() {
 /// Releases v2 to a prod that has errors between these seconds after the commit to dev. Returns prod's cell every 30 seconds.
 fn checked(team: &Team<'_>, errors: std::ops::Range<i64>) -> String {
     let check = "{name: errors, for: 1m, prometheus: {server: main, query: 'rate(errors[1m])', max: 0.1}}";
-    team.set_up(&format!("approval: false, checks: [{check}]"), |_| ());
+    team.set_up(&format!("approval: false, soak: 0s, checks: [{check}]"), |_| ());
     team.wait();
     let now = team.clock.now().as_second();
     team.errors.lock().unwrap().push(now + errors.start..now + errors.end);

@@ -128,7 +128,7 @@ fn v62_a_gate_is_loosened_only_with_consent() {
         }
         team.commit("cart/dev", "{}");
         has(
-            &team.plan(&file(ALL), |_| ()).unwrap().loosened_gates()[0],
+            &team.plan(&file(ALL), |_| ()).unwrap().loosened_gates().concat(),
             "prod no longer wait until the version has run in dev",
         );
         team.commit("cart/dev", "tag: v1");

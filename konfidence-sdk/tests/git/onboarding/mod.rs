@@ -5,6 +5,7 @@ mod evidence;
 mod gates;
 mod recovery;
 mod released;
+mod safety;
 mod world;
 
 use k8s_openapi::api::core::v1::Secret;

@@ -108,7 +108,7 @@ fn a_project_with_one_file_of_a_release_goes_on() {
                 has(&team.status(), row);
             }
             let plan = team.plan(&settings(), |_| ()).unwrap();
-            assert_eq!(plan.findings.into_iter().find_map(Result::err), None);
+            has(&plan.findings.into_iter().filter_map(Result::err).collect::<String>(), "lacks `requireRunningPod`");
 
             approve(team, "ben");
             assert_eq!(team.values("cart/prod"), "tag: v2");

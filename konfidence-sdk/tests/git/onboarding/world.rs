@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk::clock::ManualClock;
+use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::delivery::{self, Delivery};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::{ClusterCache, Clusters, Git, GitReleases, MemoryGit, NewApps, Settings};
@@ -42,7 +42,7 @@ pub(super) fn file(prod: &str) -> String {
 }
 
 #[derive(Default)]
-struct OneCluster(ClusterCache);
+pub(super) struct OneCluster(pub(super) ClusterCache);
 
 impl Clusters for OneCluster {
     fn watch(&self, _: Option<&str>) -> ClusterCache {
@@ -63,10 +63,16 @@ fn rate_of(errors: &Errors, request: &Request) -> Response {
     Response::new(200, json!({"status": "success", "data": data}).to_string())
 }
 
+type Resources = Box<dyn Fn(&str, &str, i64) -> Vec<Value>>;
+
 pub(super) struct Team<'a> {
     pub(super) errors: Errors,
     /// Returns further Applications at each sync.
     pub(super) others: Cell<fn(&Team<'_>) -> Vec<Value>>,
+    /// Returns the resources and the pods of an `APP/STAGE` that has a tag, at a Unix time.
+    pub(super) resources: RefCell<Resources>,
+    /// Whether the tag is the version of a chart, which the Application has as a further source.
+    pub(super) is_chart: Cell<bool>,
     pub(super) project: Project<MemoryStore>,
     pub(super) git: Arc<MemoryGit>,
     /// The kind and the name of each role and binding.
@@ -74,14 +80,14 @@ pub(super) struct Team<'a> {
     /// The targets that the admin has created. An apply removes fields only from those.
     own_targets: RefCell<BTreeSet<String>>,
     pub(super) clock: Arc<ManualClock>,
-    cluster: Arc<OneCluster>,
+    pub(super) cluster: Arc<OneCluster>,
     /// The name of each Application, and the `APP/STAGE` that it applies.
     applications: RefCell<Vec<(String, String)>>,
     turn: RefCell<&'a mut dyn FnMut()>,
 }
 
 /// Runs a story about a repository in which `cart` has v1 in dev and prod.
-pub(super) fn story(action: fn(&Team<'_>)) {
+pub(super) fn story(action: impl FnOnce(&Team<'_>)) {
     let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
     let engine = Engine::new(Options::new(clock.clone()));
     story_over(engine, clock, |team| {
@@ -131,6 +137,8 @@ pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl F
     let team = Team {
         errors,
         others: Cell::new(|_| Vec::new()),
+        resources: RefCell::new(Box::new(|_, _, _| Vec::new())),
+        is_chart: Cell::new(false),
         project,
         git,
         rbac,
@@ -143,6 +151,15 @@ pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl F
     team.add("cart/dev", "tag: v1");
     team.add("cart/prod", "tag: v1");
     action(&team);
+}
+
+fn with_chart(mut application: Value, version: &str) -> Value {
+    let chart = json!({"repoURL": "https://charts.example", "chart": "cart", "targetRevision": version});
+    let sources = json!([application["spec"]["source"].take(), chart]);
+    let sync = &mut application["status"]["sync"];
+    (sync["revisions"], sync["comparedTo"]) = (json!([sync["revision"].take(), version]), json!({"sources": sources}));
+    application["spec"]["sources"] = sources;
+    application
 }
 
 impl Team<'_> {
@@ -179,10 +196,20 @@ impl Team<'_> {
         for application in self.others.get()(self) {
             self.cluster.0.put("Application", application);
         }
+        self.cluster.0.listed("Job", &BTreeSet::new());
         for (name, folder) in &*self.applications.borrow() {
             let values = self.values(folder);
-            let image =
-                format!("{}:{}", folder.split('/').next().unwrap(), values.split_whitespace().nth(1).unwrap_or("none"));
+            let tag = values.split_whitespace().nth(1).unwrap_or("none");
+            let image = format!("{}:{tag}", folder.split('/').next().unwrap());
+            let mut resources = Vec::new();
+            for object in self.resources.borrow()(folder, tag, self.clock.now().as_second()) {
+                let (kind, metadata) = (object["kind"].as_str().unwrap(), &object["metadata"]);
+                let group = if kind.ends_with("Job") { "batch" } else { "apps" };
+                let listed =
+                    json!({"group": group, "kind": kind, "namespace": metadata["namespace"], "name": metadata["name"]});
+                resources.extend(metadata["ownerReferences"].is_null().then_some(listed));
+                self.cluster.0.put(kind, object.clone());
+            }
             let source = json!({"repoURL": URL, "targetRevision": "main", "path": folder});
             let application = json!({
                 "metadata": {"namespace": "argocd", "name": name, "uid": name},
@@ -191,9 +218,12 @@ impl Team<'_> {
                     "sync": {"status": "Synced", "revision": self.head(), "comparedTo": {"source": source}},
                     "health": {"status": "Healthy"},
                     "summary": {"images": [image]},
+                    "resources": resources,
                 },
             });
-            self.cluster.0.put("Application", application);
+            self.cluster
+                .0
+                .put("Application", if self.is_chart.get() { with_chart(application, tag) } else { application });
         }
     }
 
@@ -207,9 +237,9 @@ impl Team<'_> {
         assert!(has_rested, "the controllers keep writing");
     }
 
-    /// Lets four polls pass, which take two minutes.
+    /// Lets eight polls pass, which is time for a version to run in dev for two minutes and to reach prod.
     pub(super) fn wait(&self) {
-        (0..4).for_each(|_| ready(self.pause(Duration::ZERO)));
+        (0..8).for_each(|_| ready(self.pause(Duration::ZERO)));
     }
 
     pub(super) fn plan(&self, file: &str, options: fn(&mut SetupRequest)) -> Result<SetupPlan, ProjectError> {

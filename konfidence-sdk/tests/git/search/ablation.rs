@@ -109,3 +109,28 @@ fn v77_a_draft_is_judged_by_its_own_gates() {
 fn v77_an_open_pull_request_takes_an_override() {
     is_needed(Ablation::NoOverrideBeforeCommit, "a rollback waits for a merge", &[Freeze], "cannot override");
 }
+
+#[test]
+fn v96_a_version_runs_for_two_minutes_before_it_goes_on() {
+    is_needed(Ablation::NoWait, "the stages have their default times", &[Release], "has not run for two minutes");
+}
+
+#[test]
+fn v97_a_release_that_crashes_after_its_activation_is_reverted() {
+    is_needed(Ablation::NoWatch, "prod has two releases", &[CrashProd], "is not reverted");
+}
+
+#[test]
+fn v98_a_failure_holds_a_version_in_a_parallel_stage() {
+    for (event, fault) in [(CrashProd, "has crashed in another stage"), (RollBack, "another stage has rolled it back")]
+    {
+        is_needed(Ablation::FailuresStayLocal, "prod has a frozen sibling", &[event, Open], fault);
+    }
+}
+
+#[test]
+fn v100_a_release_is_reverted_beside_the_commit_of_a_bot() {
+    is_needed(Ablation::AdoptionEndsRevert, "a bot updates the second image", &[UpdateWorkerInProd], "is not reverted");
+    let events = [SlowProd, ReleaseCrashingInProd, AddImage];
+    is_needed(Ablation::AdoptionEndsRevert, "the app gains an image", &events, "is not reverted");
+}

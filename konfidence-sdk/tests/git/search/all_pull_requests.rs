@@ -5,10 +5,12 @@ use konfidence_sdk::git::{AllPullRequests, GitReleases, PullRequest, Settings};
 use konfidence_sdk::kernel::Runner;
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::project::Request;
+use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
 use serde_json::{Value, json};
 
 use super::events::Event;
 use super::facts::Writer;
+use super::judge::open_objections;
 use super::ready;
 use super::starts::Start;
 use super::world::World;
@@ -88,16 +90,38 @@ fn v53_a_freeze_holds_a_later_stages_own_files() {
 
 #[test]
 fn v53_without_gates_the_status_is_green_and_says_where_a_version_has_run() {
-    for (events, text, description) in [
-        (&[][..], "tag: 1.1.0", "The gates of prod are open; cart 1.1.0 has run in staging"),
-        (&[], "tag: 7.0.0", "cart 7.0.0 has not run in staging"),
-        (&[], "tag: 'a,web=1; rm'", "a version for prod/cart is unreadable"),
-        (&[Event::CrashStaging], "tag: 1.1.0", "cart 1.1.0 has failed in staging"),
-        (&[Event::RevertDev], "tag: 1.1.0", "dev has reverted cart 1.1.0"),
+    for (text, description) in [
+        ("tag: 1.1.0", "The gates of prod are open; cart 1.1.0 has run in staging"),
+        ("tag: 7.0.0", "cart 7.0.0 has not run in staging"),
+        ("tag: 'a,web=1; rm'", "a version for prod/cart is unreadable"),
     ] {
         let world = world();
-        world.play(events);
         world.expect_status(&world.host.propose("mine", "prod/cart.yaml", text), true, description);
+    }
+}
+
+#[test]
+fn v99_what_holds_our_release_holds_everyones() {
+    let (timed, released) = ("the stages have their default times", "prod has two releases");
+    // The last event gets one tick. No description means that the status is green.
+    for (start, events, version, description) in [
+        ("prod waits for an approval", &[Event::CrashStaging][..], "1.1.0", "cart 1.1.0 has failed in staging"),
+        ("prod waits for an approval", &[Event::RevertDev], "1.1.0", "dev has reverted cart 1.1.0"),
+        (timed, &[Event::Release], "1.1.0", "has to run in staging for two minutes"),
+        (timed, &[Event::Release], "1.0.1", ""),
+        (released, &[Event::RollBack], "1.2.0", "prod has reverted cart 1.2.0"),
+        (released, &[Event::RevertDev, Event::RevertDev], "1.1.0", ""),
+    ] {
+        let world = World::restore(Start::named(start).world());
+        let (last, earlier) = events.split_last().unwrap();
+        world.play(earlier);
+        world.run(|running| running.apply(*last).and_then(|_| running.tick())).unwrap();
+        let request = world.host.propose("mine", "prod/cart.yaml", &format!("tag: {version}"));
+        world.expect_status(&request, description.is_empty(), description);
+        if !description.is_empty() {
+            assert!(!open_objections(&world.facts(), "prod", version).is_empty(), "the judge holds {version} too");
+            with_ablation(Some(Ablation::OnlyGatesHoldOthers), || world.expect_status(&request, true, ""));
+        }
     }
 }
 

@@ -11,6 +11,9 @@ use serde_json::{Value, json};
 use super::facts::{Cluster, Facts, Outcome};
 use crate::host::URL;
 
+/// The number of ticks in two minutes.
+const WAIT: u32 = 4;
+
 /// The caches by stage, each with what it was last given. The kubeconfig of a cluster is the name of its stage.
 #[derive(Default)]
 pub(super) struct Caches(Mutex<BTreeMap<String, (ClusterCache, String)>>);
@@ -38,6 +41,10 @@ pub(super) fn sync(facts: &mut Facts, head: &str) {
         let is_visible = is_observed && cluster.lost_since.is_none();
         let run = cluster.runs.entry(cluster.version.clone()).or_default();
         let crashes = run.crashes_since.is_some() && !cluster.is_scaled_to_zero;
+        run.crash_ticks = if crashes { run.crash_ticks + 1 } else { 0 };
+        if !run.has_run || crashes {
+            run.ticks_to_wait = WAIT + 1;
+        }
         run.has_run |= !crashes && !run.fails_its_hook;
         if !crashes && !run.fails_its_hook {
             cluster.last_running.clone_from(&cluster.version);
@@ -46,6 +53,9 @@ pub(super) fn sync(facts: &mut Facts, head: &str) {
         run.was_seen_to_crash |= crashes && is_visible;
         if is_visible && is_present {
             run.was_last_seen_crashing = crashes;
+        }
+        for run in cluster.runs.values_mut().filter(|run| !crashes && run.has_run) {
+            run.ticks_to_wait = run.ticks_to_wait.saturating_sub(1);
         }
     }
 }

@@ -99,6 +99,8 @@ pub(super) enum Event {
     ReleaseWorker,
     /// A bot raises the first image and takes the second one back, which crashes in prod.
     ReleaseMixed,
+    /// A bot raises the second image in prod. The first one crashes beside it if it does now.
+    UpdateWorkerInProd,
     /// `setup` makes the second image a field.
     AddImage,
 }
@@ -158,6 +160,7 @@ impl Event {
             ForcePush => host.before_last_change.is_some() && facts.log.last().is_some_and(|it| has_changed(&it.stage)),
             RevertDevToProd => facts.present("dev").version != facts.present("prod").version,
             ReleaseMixed => !facts.present("dev").version.ends_with("+1.0.0"),
+            UpdateWorkerInProd => facts.present("prod").version.ends_with("+1.0.0"),
             AddImage => facts.settings.images == Images::SecondUnlisted && can_set_up,
             Open => host.awaits_ci || facts.freeze.as_ref().is_some_and(|(_, is_in_force)| *is_in_force),
             Freeze => facts.freeze.as_ref().is_some_and(|(_, is_in_force)| !is_in_force) && !facts.is_paused,
@@ -214,7 +217,10 @@ impl World {
 
     fn crash(&self, stage: &str, version: &str) {
         let mut facts = self.facts();
-        facts.run_mut(stage, version).crashes_since = Some(facts.now);
+        let (now, cluster) = (facts.now, facts.cluster(stage));
+        let is_young = stage == "prod" && cluster.version == version && cluster.age < 16;
+        let run = facts.run_mut(stage, version);
+        (run.crashes_since, run.has_crashed_in_watch) = (Some(now), is_young && !run.has_soaked);
     }
 
     fn pass_day(&self) {
@@ -279,6 +285,14 @@ impl Running<'_> {
             ReleaseFailingHook => self.release_failing_hook()?,
             ReleaseCrashingInProd => world.crash("prod", &world.release()),
             ReleaseWorker => _ = world.release_tags(&[(1, &world.next_tag(1))]),
+            UpdateWorkerInProd => {
+                let present = world.facts().present("prod").version.clone();
+                let updated = present.replace("+1.0.0", "+1.0.1");
+                world.host.set_version("prod", &updated, Writer::Person);
+                if world.facts().run("prod", &present).crashes_since.is_some() {
+                    world.crash("prod", &updated);
+                }
+            }
             ReleaseMixed => world.crash("prod", &world.release_tags(&[(0, &world.next_tag(0)), (1, "1.0.0")])),
             CrashStaging => world.crash("staging", &running("staging")),
             CrashProd => world.crash("prod", &running("prod")),

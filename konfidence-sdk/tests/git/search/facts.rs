@@ -65,6 +65,8 @@ pub(super) struct Settings {
     pub(super) has_components: bool,
     /// Whether the project has a second app, `web`, whose versions always run.
     pub(super) has_neighbour: bool,
+    /// Whether each stage has `soak: 0s`, which saves four ticks for each release, and staging has no watch.
+    pub(super) has_no_wait: bool,
 }
 
 impl Settings {
@@ -134,6 +136,14 @@ pub(super) struct Run {
     pub(super) has_soaked: bool,
     /// Whether a rollback has taken it out of the stage, which has not had it since.
     pub(super) is_rolled_back: bool,
+    /// When that rollback has arrived.
+    pub(super) rolled_back_at: Moment,
+    /// The number of ticks for which it, or the versions after it, have yet to run well before it may go on.
+    pub(super) ticks_to_wait: u32,
+    /// The number of ticks for which it has been crashing.
+    pub(super) crash_ticks: u32,
+    /// Whether that crash has begun while it ran, and in its first ten minutes.
+    pub(super) has_crashed_in_watch: bool,
 }
 
 /// The cluster of one stage.
@@ -255,7 +265,9 @@ impl Facts {
         if let Some(rollback) = waiting.filter(|it| it.to == version && Some(&it.from) == left.as_ref()) {
             rollback.outcome = Outcome::Arrived;
             let from = rollback.from.clone();
-            self.run_mut(&stage, &from).is_rolled_back = true;
+            let now = self.now;
+            let run = self.run_mut(&stage, &from);
+            (run.is_rolled_back, run.rolled_back_at) = (true, now);
         }
         if let Some(run) = self.cluster(&stage).runs.get_mut(&version) {
             run.is_rolled_back = false;

@@ -1,7 +1,7 @@
 //! The judge. It reads git's log and what really ran, and uses nothing of the product.
 
 use super::facts::{Change, Facts, Gate, Moment, Outcome, Writer};
-use super::judge_way_back::judge_revert;
+use super::judge_way_back::{judge_revert, own_part_reverted};
 
 /// One reason against putting a version into a stage.
 struct Objection {
@@ -75,6 +75,16 @@ fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
     if let Some(since) = cluster.lost_since {
         object(true, "the source is unreachable", Lift::Approval(since));
     }
+    let is_young = !facts.settings.has_no_wait && facts.run(source, version).ticks_to_wait > 0;
+    object(is_young, "it has not run for two minutes", Lift::Consent(0));
+    for other in
+        ["prod", "qa"].into_iter().filter(|other| facts.settings.has_sibling && *other != stage && stage != "dev")
+    {
+        let run = facts.run(other, version);
+        let since = run.crashes_since.unwrap_or(0);
+        object(run.was_last_seen_crashing, "it has crashed in another stage", Lift::Consent(since));
+        object(run.is_rolled_back, "another stage has rolled it back", Lift::Consent(run.rolled_back_at));
+    }
     let has_had_pod = earlier.iter().any(|name| facts.run(name, version).has_had_pod);
     object(!has_had_pod, "no pod has run it", Lift::Approval(0));
     if let Some(at) = earlier.iter().filter_map(|name| last_withdrawal_of_image(facts, name, stage, version)).max() {
@@ -115,6 +125,9 @@ pub(super) fn judge_write(facts: &Facts, stage: &str, version: &str) -> Result<(
     let Some(objection) = objections.first() else { return Ok(()) };
     let has_failed = facts.run(stage, &present.version).crashes_since.is_some();
     let is_revert = has_failed && facts.changes(stage).iter().any(|change| change.version == version);
+    if has_failed && own_part_reverted(facts, stage).as_deref() == Some(version) {
+        return Ok(());
+    }
     let as_revert = is_revert.then(|| judge_revert(facts, stage, version));
     let rollback = facts.rollbacks.get(stage).filter(|it| it.outcome == Outcome::Waiting && it.to == version);
     match (rollback, as_revert) {

@@ -97,17 +97,32 @@ pub(super) fn judge_answer(facts: &Facts, stage: &str, answer: Option<&str>) -> 
     }
 }
 
+/// Returns what `stage` has without Konfidence's release of the first image, if a bot has changed only the second one since.
+pub(super) fn own_part_reverted(facts: &Facts, stage: &str) -> Option<String> {
+    let [.., before, own, bots] = facts.changes(stage)[..] else { return None };
+    let [before, released, present] = [before, own, bots].map(|change| change.version.split_once('+'));
+    let is_beside = own.writer != Writer::Person && bots.writer == Writer::Person && released?.0 == present?.0;
+    (is_beside && before?.0 != released?.0).then_some(format!("{}+{}", before?.0, present?.1))
+}
+
 /// Returns whether `stage` has a release of Konfidence that crashes, and nothing may hold its revert.
 pub(super) fn is_revert_due(facts: &Facts, stage: &str) -> bool {
     let present = facts.present(stage);
     let run = facts.run(stage, &present.version);
-    let Some(before) = earlier(facts, stage).find(|change| change.version == facts.clusters[stage].last_running) else {
-        return false;
+    if run.crashes_since.is_some() && own_part_reverted(facts, stage).is_some() {
+        return true;
+    }
+    // Reverts and rollbacks are not watched.
+    let is_new = facts.changes(stage).iter().filter(|change| change.version == present.version).count() == 1;
+    let is_watched = run.has_crashed_in_watch && run.was_seen_to_crash && run.was_seen_to_run && is_new;
+    let is_last_good = |change: &&Change| is_watched || change.version == facts.clusters[stage].last_running;
+    let Some(before) = earlier(facts, stage).find(is_last_good) else { return false };
+    let is_persons = |change: &Change| {
+        change.writer == Writer::Person || (change.at < facts.fields_changed_at && change.at != present.at)
     };
-    let is_persons = |change: &Change| change.writer == Writer::Person || change.at < facts.fields_changed_at;
     let undoes_commit = facts.changes(stage).iter().any(|later| later.at > before.at && is_persons(later));
     run.crashes_since.is_some()
-        && !run.has_run
+        && (!run.has_run || is_watched)
         && !undoes_commit
         // A person may have closed the revert's pull request.
         && !facts.refused.contains(&before.version)

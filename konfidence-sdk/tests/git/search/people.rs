@@ -74,7 +74,11 @@ impl World {
                 (Err(ProjectError::ConsentRequired { names, .. }), true) => Request::by("ben").consenting_to(names),
                 _ => continue,
             };
-            approve(&request).unwrap();
+            // A dry run asks for no consent to a vote that counts already.
+            match approve(&request) {
+                Err(ProjectError::ConsentRequired { .. }) if !gives_consent => continue,
+                approved => _ = approved.unwrap(),
+            }
             if self.facts().has_gate(&stage, Gate::Votes) {
                 _ = approve(&Request::by("anna"));
             }

@@ -31,7 +31,10 @@ fn file(settings: &Settings) -> String {
             _ if settings.has_pull_requests_everywhere => "pullRequest: true".into(),
             _ => "approval: false".into(),
         };
-        format!("  {stage}: {{cluster: {stage}, {keys}}}\n")
+        // Without a watch, a version that crashes in staging stays there, which leaves more to go wrong.
+        let times = if stage == "staging" { "soak: 0s, watch: 0s, " } else { "soak: 0s, " };
+        let soak = if settings.has_no_wait { times } else { "" };
+        format!("  {stage}: {{cluster: {stage}, {soak}{keys}}}\n")
     });
     let field =
         |path, image| format!("{{file: '{{stage}}/{{app}}.yaml', path: {path}, image: registry.example/{image}}}");
@@ -65,7 +68,7 @@ fn with_components(settings: &Settings) -> Vec<Value> {
     for (index, stage) in settings.stages.iter().enumerate() {
         let (home, source) = (format!("shop-{stage}"), index.checked_sub(1).map(|index| &settings.stages[index]));
         let git = json!({
-            "url": URL, "branch": "main", "observe": [format!("Application/argocd/{stage}")], "flow": {"source": source},
+            "url": URL, "branch": "main", "observe": [format!("Application/argocd/{stage}")], "flow": {"source": source, "soak": "0s"},
             "fields": [{"component": "cart", "file": format!("{stage}/cart.yaml"), "path": "tag"}],
             "pullRequest": stage == "prod" && settings.prod == MERGE,
         });

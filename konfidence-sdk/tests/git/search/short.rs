@@ -141,7 +141,7 @@ fn v45_a_revert_counts_although_the_controllers_did_not_see_it() {
         "1.0.0",
         "reverted cart 1.1.0 in the past",
     );
-    story("prod waits for a merge", &[RevertDev, RevertDev, Approve, Merge], "1.1.0", "");
+    story("prod waits for a merge", &[RevertDev, RevertDev, PassDay, Approve, Merge], "1.1.0", "");
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn v35_a_rollback_goes_to_a_version_that_was_overtaken_before_it_ran() {
 
 #[test]
 fn v35_a_rollback_takes_over_the_version_that_waits_to_return() {
-    let world = story("prod waits for its sync", &[Recover, Hotfix, Approve], "1.1.1", "1.1.0 waits for merge");
+    let world = story("prod waits for its sync", &[Recover, Hotfix, Consent], "1.1.1", "1.1.0 waits for merge");
     world.play(&[RollBack]);
     assert!(world.told().contains("1.1.0 waits for merge (rollback)"), "{}", world.told());
     assert!(world.host.description_of(&world.host.green_pull_requests()[0].0).contains("This is a rollback"));
@@ -276,7 +276,7 @@ fn v33_the_version_of_an_overtaken_rollback_needs_an_approval_like_any_other() {
     let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
     assert!(review.vector.ends_with("=1.0.0") && review.warnings.concat().contains("1.1.1"), "{review:#?}");
     assert_eq!(world.host.open_pull_requests(), 0);
-    world.play(&[Approve, Merge]);
+    world.play(&[Consent, Merge]);
     assert_eq!(world.facts().present("prod").version, "1.0.0");
 }
 

@@ -28,6 +28,8 @@ enum Shape {
     Components,
     /// With a second app, which a freeze leaves alone.
     WithNeighbour,
+    /// With staging, and with the default wait.
+    Timed,
 }
 
 /// A state from which the search starts.
@@ -68,7 +70,7 @@ pub(super) const STARTS: [Start; 8] = [
 const PLAIN: Start = Start { shape: Shape::Plain, ..start("", DIRECT, None, &[]) };
 
 /// Small worlds, each with the few events that concern one part of the way back.
-pub(super) const WAY_BACK: [Start; 15] = [
+pub(super) const WAY_BACK: [Start; 18] = [
     Start {
         name: "prod has two releases",
         events: &[Release, Release],
@@ -83,7 +85,7 @@ pub(super) const WAY_BACK: [Start; 15] = [
     },
     Start {
         name: "prod has crashed late",
-        events: &[Release, CrashProd],
+        events: &[Release, PassDay, CrashProd],
         searched: &[Release, ReleaseCrashingInProd, RollBack, Hotfix, MergeOldClone],
         ..PLAIN
     },
@@ -166,7 +168,28 @@ pub(super) const WAY_BACK: [Start; 15] = [
         name: "prod has a sibling",
         shape: Shape::WithSibling,
         events: &[Release],
-        searched: &[RollBack, RollBackSibling, Approve, Release],
+        searched: &[RollBack, RollBackSibling, Approve, Consent, Release, CrashProd],
+        ..PLAIN
+    },
+    Start {
+        name: "prod has a frozen sibling",
+        shape: Shape::WithSibling,
+        policy: Some("qa"),
+        events: &[Freeze, Release, Approve],
+        searched: &[CrashProd, RollBack, Open, Consent],
+        ..PLAIN
+    },
+    Start {
+        name: "the stages have their default times",
+        shape: Shape::Timed,
+        searched: &[Release, CrashStaging, CrashProd, RollBack],
+        ..PLAIN
+    },
+    Start {
+        name: "a bot updates the second image",
+        shape: Shape::TwoImages,
+        events: &[SlowProd, ReleaseCrashingInProd],
+        searched: &[UpdateWorkerInProd, Recover, RollBack],
         ..PLAIN
     },
     Start {
@@ -195,7 +218,7 @@ impl Start {
     }
 
     fn settings(&self) -> Settings {
-        let has_staging = matches!(self.shape, Shape::WithStaging | Shape::PullRequestsEverywhere);
+        let has_staging = matches!(self.shape, Shape::WithStaging | Shape::PullRequestsEverywhere | Shape::Timed);
         let stages = ["dev", "staging", "prod"].into_iter().filter(|stage| has_staging || *stage != "staging");
         Settings {
             stages: stages.map(String::from).collect(),
@@ -209,6 +232,7 @@ impl Start {
             },
             has_components: self.shape == Shape::Components,
             has_neighbour: self.shape == Shape::WithNeighbour,
+            has_no_wait: self.shape != Shape::Timed,
         }
     }
 

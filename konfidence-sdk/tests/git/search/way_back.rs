@@ -7,6 +7,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::events::Event::*;
+use super::facts::Writer;
 use super::ready;
 use super::short::story;
 use super::world::World;
@@ -175,7 +176,7 @@ fn v76_a_rollback_that_never_runs_holds_no_fix_for_long() {
 #[test]
 fn v76_a_rollback_keeps_its_turn_while_the_bad_pods_crash() {
     let waiting = "1.2.0 not ready → 1.1.0 deploying → 1.3.0 held";
-    story("prod has two releases", &[CrashProd, SlowProd, RollBack, Release], "1.1.0", waiting)
+    story("prod has two releases", &[PassDay, CrashProd, SlowProd, RollBack, Release], "1.1.0", waiting)
         .tells(&["has not fetched the commit yet", "CrashLoopBackOff"]);
 }
 
@@ -189,14 +190,18 @@ fn v76_a_rollback_keeps_its_turn_when_the_app_gains_an_image() {
 #[test]
 fn v14_a_fix_has_not_failed_before_the_cluster_has_it() {
     let waiting = "1.2.0 not ready → 1.3.0 deploying";
-    let world = story("prod has two releases", &[CrashProd, SlowProd, Release], "1.3.0", waiting);
+    let world = story("prod has two releases", &[PassDay, CrashProd, SlowProd, Release], "1.3.0", waiting);
     world.run(|running| (0..12).try_for_each(|_| running.tick())).unwrap();
     world.tells(&[waiting]);
 }
 
 #[test]
 fn v23_a_crash_names_its_suspects_while_a_release_is_on_its_way() {
-    story("prod has two releases", &[MergeOldClone, SlowProd, Release, CrashProd], "1.3.0", "someone else's commit");
+    let world = story("prod has two releases", &[MergeOldClone, SlowProd, Release, CrashProd], "1.3.0", "meanwhile");
+    assert!(!world.told().contains("someone else's commit"), "the good release is no suspect: {}", world.told());
+    world.host.commit("prod/cart.yaml", "tag: 1.3.0\nmemory: 1Mi\n", Writer::Person);
+    world.run(|running| running.settle()).unwrap();
+    world.tells(&["someone else's commit"]);
 }
 
 #[test]
@@ -252,9 +257,17 @@ fn v78_a_waiting_rollback_comes_first_and_names_its_way_on() {
 }
 
 #[test]
-fn v78_a_rollback_names_the_stages_that_still_get_the_version() {
+fn v97_a_rollback_after_the_watch_has_reverted_goes_no_further_by_itself() {
+    let world = story("prod has two releases", &[CrashProd], "1.1.0", "");
+    let request = Request::by("anna").comment("it crashes");
+    let refusal = ready(world.project().roll_back("prod", "cart", None, &request)).unwrap_err().to_string();
+    assert!(refusal.contains("has already rolled") && refusal.contains("--version"), "{refusal}");
+}
+
+#[test]
+fn v78_a_rollback_names_the_stages_that_have_the_version() {
     let world = story("prod has a sibling", &[], "1.1.0", "");
-    warns(&world.ask(None), &["qa will still get cart 1.1.0", "`konfidence reject cart-to-qa-2 -m REASON -n shop`"]);
+    assert_eq!(world.ask(None).warnings, [""; 0]);
 
     let world = story("prod has a sibling", &[], "1.1.0", "");
     world.play(&[Approve]);

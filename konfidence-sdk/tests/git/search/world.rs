@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::clusters::{self, Caches};
-use super::facts::{Facts, Writer};
+use super::facts::{Cluster, Facts, Writer};
 use super::host::{self, Host};
 use super::{judge, ready};
 
@@ -230,8 +230,15 @@ impl Running<'_> {
             self.tick()?;
             let facts = world.facts();
             let prod = &facts.clusters["prod"];
-            let awaits_revert = prod.age < PATIENCE && facts.run("prod", &prod.version).crashes_since.is_some();
-            if world.progress() == before && !awaits_revert {
+            let awaits_revert = (1..=PATIENCE).contains(&facts.run("prod", &prod.version).crash_ticks);
+            let is_young = |cluster: &Cluster| {
+                cluster
+                    .runs
+                    .get(&cluster.version)
+                    .is_some_and(|run| run.ticks_to_wait > 0 && run.has_run && run.crash_ticks == 0)
+            };
+            let awaits_time = !facts.settings.has_no_wait && facts.clusters.values().any(is_young);
+            if world.progress() == before && !awaits_revert && !awaits_time {
                 break;
             } else if ticks == 40 {
                 return Err("the controllers keep writing".into());

@@ -120,3 +120,14 @@ fn releases_with_flux_get_their_verdicts() {
         "verdicts.sh flux-node values unplaced",
     ]);
 }
+
+/// V96, V97, V98
+#[test]
+#[ignore = "runs on a node"]
+fn the_defaults_stop_a_bad_version() {
+    let _argocd = install("--no-registry");
+    let cases = ["late", "early", "sibling", "good", "busy", "database"];
+    side_by_side(
+        APPLIERS.iter().flat_map(|applier| cases.map(|case| format!("defaults.sh {applier}-{case} {applier} {case}"))),
+    );
+}

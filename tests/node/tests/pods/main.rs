@@ -113,6 +113,9 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only git/guide` runs it"]
     the_guide_to_git_works_on_real_pods: ["git::teams_follow"];
 
+    #[ignore = "needs root; `cargo xtask test --only git/defaults` runs it"]
+    the_defaults_of_git_hold_on_real_pods: ["git::the_defaults"];
+
     #[ignore = "needs root; `cargo xtask test --only git/repositories` runs it"]
     whole_repositories_reach_real_pods: ["git::repositories_are"];
 

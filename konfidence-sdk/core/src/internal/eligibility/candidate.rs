@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use kube::Resource;
 
-use super::{Consent, Origin};
+use super::{Consent, Origin, Wait};
 use crate::internal::marks::Marked;
 use crate::internal::marks::apps::{IN_GIT, InGit};
 use crate::internal::marks::configuration::Comparison;
+use crate::internal::marks::failures::FailedVersion;
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::version_history::VersionHistory;
 use crate::internal::versions::{Change, Versions, committed_changes};
@@ -34,9 +35,23 @@ pub struct Candidate {
     /// Which rollback has to reach git first.
     pub awaited_rollback: Option<String>,
     pub source: SourceHealth,
+    /// The failures that hold a version in this stage. Only those of the vector's new versions count.
+    pub failures: Vec<FailedVersion>,
+    /// Whether a person has asked to try the vector again after its revert.
+    pub is_retried: bool,
+    pub dangers: Vec<Danger>,
     /// `None`: the project has `components`.
     pub app: Option<AppFacts>,
     pub consent: Consent,
+}
+
+/// One way in which a vector could lose data.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Danger {
+    pub key: String,
+    pub text: String,
+    /// When it became known. `None`: the versions themselves show it.
+    pub since: Option<Timestamp>,
 }
 
 /// The settings that the stage has now.
@@ -58,6 +73,9 @@ pub struct SourceHealth {
     pub unconfirmable: Option<String>,
     /// The components whose version no pod has run.
     pub without_pods: BTreeSet<String>,
+    /// A namespace of its workloads whose pods may not be listed.
+    pub unread_namespace: Option<String>,
+    pub wait: Wait,
 }
 
 /// What is known only about an app.
@@ -67,8 +85,6 @@ pub struct AppFacts {
     pub has_skipped_gates: bool,
     /// What the source had when it was set up, and when the stage was.
     pub at_set_up: Vec<Versions>,
-    /// Whether a person has asked to try the vector again after its revert.
-    pub is_retried: bool,
 }
 
 /// What git has had in a stage, and in the stages before it.
@@ -93,6 +109,9 @@ pub struct Purpose {
     pub requires_running_pod: bool,
     pub without_pods: BTreeSet<String>,
     pub awaited_rollback: Option<String>,
+    pub wait: Wait,
+    pub failures: Vec<FailedVersion>,
+    pub dangers: Vec<Danger>,
 }
 
 impl Candidate {
@@ -110,6 +129,9 @@ impl Candidate {
             requires_running_pod: false,
             without_pods: BTreeSet::new(),
             awaited_rollback: None,
+            wait: Wait::Over,
+            failures: Vec::new(),
+            dangers: Vec::new(),
         })
     }
 
@@ -129,7 +151,7 @@ impl Candidate {
         let versions = of_source.versions(vector)?;
         let unconfirmable = of_source.entry(vector).and_then(|entry| entry.unconfirmable.clone());
         let present = Versions::in_name(&present_vector).or_else(|| ledger.present())?;
-        let Purpose { origin, is_gated, requires_running_pod, without_pods, awaited_rollback } =
+        let Purpose { origin, is_gated, requires_running_pod, without_pods, awaited_rollback, wait, failures, dangers } =
             purpose(&committed_changes(&present, &versions));
         let candidate = Self {
             stage: stage_name.into(),
@@ -146,8 +168,11 @@ impl Candidate {
             lacks_votes: false,
             lost_cluster: None,
             awaited_rollback,
-            source: SourceHealth { failing: None, unreachable: None, unconfirmable, without_pods },
-            app: AppFacts::of(stage, Some(source), vector, false),
+            source: SourceHealth { unconfirmable, without_pods, wait, ..SourceHealth::NO_SOURCE },
+            failures,
+            is_retried: false,
+            dangers,
+            app: AppFacts::of(stage, Some(source), vector),
             consent: Consent::none(origin),
         };
         let earlier = vec![(source_name.into(), VersionHistory::of(source))];
@@ -164,20 +189,25 @@ impl Histories {
 }
 
 impl AppFacts {
-    pub fn of<K: Resource>(stage: &K, source: Option<&K>, vector: &str, is_retried: bool) -> Option<Self> {
+    pub fn of<K: Resource>(stage: &K, source: Option<&K>, vector: &str) -> Option<Self> {
         let in_git = stage.value(&IN_GIT)?;
         let source = source.map(InGit::of).unwrap_or_default();
         let at_set_up = source.first_vector().into_iter().chain(in_git.source_at_set_up.as_deref());
         Some(Self {
             has_skipped_gates: source.entry(vector).is_some_and(|entry| entry.has_skipped_gates),
             at_set_up: at_set_up.filter_map(Versions::in_name).collect(),
-            is_retried,
         })
     }
 }
 
 impl SourceHealth {
     /// For a vector that comes from no other stage.
-    pub const NO_SOURCE: Self =
-        Self { failing: None, unreachable: None, unconfirmable: None, without_pods: BTreeSet::new() };
+    pub const NO_SOURCE: Self = Self {
+        failing: None,
+        unreachable: None,
+        unconfirmable: None,
+        without_pods: BTreeSet::new(),
+        unread_namespace: None,
+        wait: Wait::Over,
+    };
 }

@@ -8,8 +8,8 @@ use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
 use crate::internal::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
-use crate::internal::marks::{AUTOMATIC, Marked, REQUESTED_BY};
-use crate::internal::versions::split_vector;
+use crate::internal::marks::{AUTOMATIC, Marked, REASON, REQUESTED_BY};
+use crate::internal::versions::{Change, split_vector, tag};
 
 /// The condition whose message is the comment of an approval, and nothing else.
 pub(crate) const COMMENTED: &str = "Commented";
@@ -36,8 +36,11 @@ pub struct Consent {
     pub lacks_approval: bool,
     /// When a person approved it, or else named it.
     pub decided_at: Option<Timestamp>,
-    /// Whether that person has named its version.
+    /// Whether that person's comment names its version.
     pub names_version: bool,
+    /// The beginning of that comment.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub comment: String,
     /// The vector that it was shown to replace.
     pub replaces: Option<String>,
     /// The keys of the objections that were shown. `None`: an earlier release, which had no keys, has offered it.
@@ -62,13 +65,15 @@ impl Consent {
         let approved_at = promotion.status.as_ref().and_then(|status| Some(status.approval.as_ref()?.approved_at.0));
         let named_at = promotion.creation_timestamp().filter(|_| is_by_hand).map(|time| time.0);
         let offer = promotion.value(&OFFER);
-        let comment = comment_of(promotion).unwrap_or_default();
+        let reason = promotion.value(&REASON).filter(|_| is_by_hand);
+        let comment = Vec::from_iter(comment_of(promotion).into_iter().chain(reason.as_deref())).join(" ");
         Self {
             origin: if is_by_hand { Origin::Person } else { Origin::Flow },
             source: promotion.spec.source.landscape.clone(),
             lacks_approval: !promotion.status.as_ref().is_some_and(is_approved),
             decided_at: approved_at.or(named_at),
-            names_version: names(comment, version_of(&promotion.spec.vector)) || (is_by_hand && approved_at.is_none()),
+            names_version: names(&comment, version_of(&promotion.spec.vector)),
+            comment: format!("{comment:.1000}"),
             replaces: offer.as_ref().map(|offer| offer.replaces.clone()),
             shown: offer.map_or_else(|| Some(promotion.value(&KNOWN_WITHDRAWALS).unwrap_or_default()), |it| it.shown),
         }
@@ -77,6 +82,15 @@ impl Consent {
     /// Returns whether a person has decided on it at all.
     pub(super) fn is_given(&self) -> bool {
         self.decided_at.is_some()
+    }
+
+    /// Returns whether the comment names the vector, or the tag of each of these `changes`, as one does for a fix (V96).
+    pub fn skips_wait(&self, changes: &[Change]) -> bool {
+        let is_named = |Change { component, to, .. }: &Change| {
+            let tag = to.as_deref().map_or("", tag);
+            !tag.is_empty() && (names(&self.comment, tag) || names(&self.comment, &format!("{component}={tag}")))
+        };
+        self.names_version || (!changes.is_empty() && changes.iter().all(is_named))
     }
 
     /// Returns whether a person has decided on it after they were shown the objection with this key.

@@ -66,7 +66,7 @@ pub(super) fn of_changes(candidate: &Candidate, histories: &Histories, changes: 
         let found = withdrawals(&histories.earlier, component, next, candidate.app.is_some());
         all.extend(found.iter().filter_map(|withdrawal| of_withdrawal(candidate, withdrawal)));
         if let Some(app) = &candidate.app {
-            all.extend(of_own_history(candidate, app, &histories.own, component));
+            all.extend(of_own_history(candidate, &histories.own, component));
             if !has_approved_change(candidate) {
                 let present = candidate.present.get(component);
                 let of_tags = present.and_then(|present| tags::against_change(component, tag(present), tag(next)));
@@ -108,14 +108,14 @@ fn of_withdrawal(candidate: &Candidate, withdrawal: &Withdrawal) -> Option<Objec
 }
 
 /// Asks a person before a stage gets a version again that it has left.
-fn of_own_history(candidate: &Candidate, app: &AppFacts, own: &VersionHistory, component: &str) -> Option<Objection> {
+fn of_own_history(candidate: &Candidate, own: &VersionHistory, component: &str) -> Option<Objection> {
     let consent = &candidate.consent;
     let next = candidate.versions.get(component)?;
     // The newest version may be the candidate itself, whose commit has just arrived.
     let entry = own.entry(component, next).filter(|entry| Some(&*entry.version) != own.present(component))?;
     let key = format!("{}/{component}={next}#{}", candidate.stage, entry.departures);
     let is_covered = consent.origin == Origin::Person
-        || app.is_retried
+        || candidate.is_retried
         || (has_approved_change(candidate) && (consent.shown.is_none() || consent.covers(&key)));
     let text = format!("{component} {} was in this stage before, and was replaced or reverted", tag(next));
     (!is_covered).then(|| Objection::new(NeedsApproval, text).with_key(key))

@@ -8,23 +8,29 @@
 //! | `candidate` | the facts, and how they are read from Stages |
 //! | `consent` | what people have decided |
 //! | `history` | the objections that follow from what git has had |
+//! | `soundness` | the objections to the versions themselves |
 //! | `tags` | the order of two tags |
+//! | `wait` | how long a version has run in its source |
 
 mod candidate;
 pub mod consent;
 mod history;
+mod soundness;
 pub mod tags;
 #[cfg(test)]
 mod tests;
+mod wait;
 
-pub use candidate::{AppFacts, Candidate, Histories, Place, Purpose, Settings, SourceHealth};
+pub use candidate::{AppFacts, Candidate, Danger, Histories, Place, Purpose, Settings, SourceHealth};
 pub use consent::{Consent, Origin};
 pub use history::withdrawals;
+pub use soundness::of_versions;
+pub use wait::{DEFAULT_WAIT, Wait};
 
 use super::marks::configuration::Move;
 use super::versions::{Change, committed_changes, tag};
 
-/// The key of the objection that a version fails in its source. Only a comment that names the version lifts it (V25).
+/// The key of the objection that a version has failed. Only a comment that names the version lifts it (V25, V98).
 pub const FAILING: &str = "failing";
 /// The key of the objection that nothing can show whether a version runs in its source (V79).
 pub const UNCONFIRMABLE: &str = "unconfirmable";
@@ -34,9 +40,11 @@ pub const UNCONFIRMABLE: &str = "unconfirmable";
 pub enum Effect {
     /// A gate of a policy is closed. An open pull request stays.
     WaitsForGates,
+    /// It has not run long enough in its source. An open pull request stays.
+    WaitsForSource,
     /// A cluster of the stage itself does not answer. An open pull request stays.
     WaitsForCluster,
-    /// A rollback of the stage, or of an earlier one, has yet to reach git. An open pull request stays.
+    /// A rollback of the stage, or of another one, has yet to reach git. An open pull request stays.
     WaitsForRollback,
     /// It waits until the cause ends, or until a person approves it. An open pull request stays.
     Held,
@@ -85,6 +93,10 @@ pub fn objections(candidate: &Candidate, histories: &Histories) -> Vec<Objection
         all.extend(of_settings(candidate));
         all.extend(history::of_changes(candidate, histories, &changes));
         all.extend(of_source(candidate, &changes));
+        let mut own = of_versions(candidate, &changes);
+        // A revert in an earlier stage is both a withdrawal and a failure.
+        own.retain(|new| all.iter().all(|known| !known.text.starts_with(&new.text)));
+        all.extend(own);
         all.extend(of_configuration(candidate, histories));
         all.extend(changes.iter().filter_map(|change| of_repository(candidate, histories, change)));
     }
@@ -144,7 +156,7 @@ fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
     let Some(source) = &settings.source else { return Vec::new() };
     let mut all = Vec::new();
     let mut hold = |key: &str, text: String| all.push(Objection::new(Effect::Held, text).with_key(key));
-    let SourceHealth { failing, unreachable, unconfirmable, without_pods } = &candidate.source;
+    let SourceHealth { failing, unreachable, unconfirmable, without_pods, unread_namespace, .. } = &candidate.source;
     if let Some((cause, since)) = failing
         && !(consent.names_version && consent.covers_state(FAILING, *since))
     {
@@ -160,6 +172,13 @@ fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
         && consent.origin != Origin::Person
     {
         hold(UNCONFIRMABLE, format!("nothing confirms that the version runs in {source}: {cause}"));
+    }
+    if let Some(namespace) = unread_namespace
+        && settings.requires_running_pod
+        && !consent.is_given()
+    {
+        let remedy = "an admin can grant that with `konfidence setup`";
+        hold("no-pod", format!("Konfidence may not list the pods of {source} in the namespace {namespace} ({remedy})"));
     }
     let never_run = changes.iter().find(|change| without_pods.contains(&change.component));
     if let Some(Change { component, to: Some(version), .. }) = never_run

@@ -49,7 +49,10 @@ impl Case {
             lost_cluster: None,
             awaited_rollback: None,
             source: SourceHealth::NO_SOURCE,
-            app: Some(AppFacts { has_skipped_gates: false, at_set_up: Vec::new(), is_retried: false }),
+            app: Some(AppFacts { has_skipped_gates: false, at_set_up: Vec::new() }),
+            failures: Vec::new(),
+            is_retried: false,
+            dangers: Vec::new(),
             consent: Consent { source: Some("staging".into()), lacks_approval: true, ..Consent::default() },
         };
         let earlier = vec![("staging".into(), history("12")), ("dev".into(), history("12"))];

@@ -19,6 +19,8 @@ use crate::internal::eligibility::Objection;
 pub const OFFER: Extension<Offer> = Extension::new("konfidence.cloud/offer");
 /// Promotion by a person: the keys of the withdrawals of its versions that were known when they named it.
 pub const KNOWN_WITHDRAWALS: Extension<BTreeSet<String>> = Extension::new("konfidence.cloud/known-withdrawals");
+/// Promotion with an offer: it was rejected. A restore loses the status that says so.
+pub const REJECTED: Extension<bool> = Extension::new("konfidence.cloud/rejected");
 /// Stage: why the domain `git` does not commit its vector.
 pub const HELD: Extension<Hold> = Extension::new("konfidence.cloud/held");
 

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Marked;
 use super::configuration::Comparison;
+use super::failures::{DroppedStore, FailedVersion};
 use super::outages::Outage;
 use crate::internal::versions::{Versions, committed_changes};
 
@@ -26,6 +27,7 @@ pub const MAX_ENTRIES: usize = 12;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent, and stored under these names")]
 pub struct Ledger {
     /// The vectors that git has had, newest first and each once.
     pub entries: Vec<Entry>,
@@ -41,6 +43,24 @@ pub struct Ledger {
     /// Whether the vector that the Stage asks for waits for a rollback, here or in an earlier stage (V76).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_rollback: bool,
+    /// Whether that vector waits until it has run long enough in the source (V96).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_source: bool,
+    /// Whether the stage has a `soak`, which replaces that wait.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_soak: bool,
+    /// The versions that have failed here or were rolled back, newest first. They outlast their entries (V98).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<FailedVersion>,
+    /// A copy of those failures of other stages that hold a version here.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_elsewhere: Vec<FailedVersion>,
+    /// Each PVC and StatefulSet that the appliers list, and when one has just left those lists (V101).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub stores: BTreeMap<String, Option<Timestamp>>,
+    /// Those that have left together with a new version, newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<DroppedStore>,
     /// When the first entry was seen to come into git. `None`: git had it at the set-up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub committed_at: Option<Timestamp>,
@@ -198,6 +218,11 @@ impl Ledger {
 
     pub fn entry(&self, vector: &str) -> Option<&Entry> {
         self.entries.iter().find(|entry| entry.vector == vector)
+    }
+
+    /// Returns all failures that hold a version in this stage, as they were last recorded.
+    pub fn holding_failures(&self) -> impl Iterator<Item = &FailedVersion> {
+        self.failures.iter().chain(&self.failed_elsewhere)
     }
 
     /// Names a vector by the versions in which it differs from what git has, or had just before it.

@@ -22,7 +22,8 @@
 //! | `aborted` | Stage | users, policy, application | all |
 //! | `accepted` | Stage | approvers; promotion removes it | application, policy, promotion |
 //! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
-//! | `unproven`, `recalled` | Stage | policy | promotion |
+//! | `unproven` | Stage | policy | promotion |
+//! | `recalled` | Stage | policy, git | promotion, policy |
 //! | those of [`apps`] | Stage, promotion | git, promotion | git, promotion, policy |
 //! | those of [`holds`] | Stage, promotion | git, promotion | git, promotion, policy |
 //! | [`version_history`] | Stage | git | git, promotion, policy |
@@ -38,6 +39,7 @@
 
 pub mod apps;
 pub mod configuration;
+pub mod failures;
 pub mod holds;
 pub mod incidents;
 pub mod journal;
@@ -304,7 +306,7 @@ impl Acceptance {
     }
 }
 
-/// The failure of an active vector's watch, which has promotion take the Stage back (G54).
+/// The failure of an active vector's watch, which has promotion take the Stage back (G54, V97).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Recall {
@@ -317,9 +319,11 @@ pub struct Recall {
 }
 
 impl Recall {
-    /// Returns the recall of the vector that `stage` asks for.
+    /// Returns the recall of the vector that `stage` asks for, or of the one that git has while a newer one waits.
     pub fn of(stage: &Stage) -> Option<Self> {
-        stage.value(&RECALLED).filter(|it| it.vector == stage.spec.vector && it.generation == generation(stage))
+        let is_present =
+            |vector: &String| *vector == stage.spec.vector || rollbacks::in_git(stage).as_ref() == Some(vector);
+        stage.value(&RECALLED).filter(|it| it.generation == generation(stage) && is_present(&it.vector))
     }
 
     /// Returns whether `promotion` is the one that the controller has created for it.

@@ -6,10 +6,12 @@ use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition, 
 use kube::ResourceExt;
 
 use super::{GateState, Gates};
+use crate::internal::eligibility::Consent;
 use crate::internal::marks::apps::{ADOPTED, IN_GIT};
 use crate::internal::marks::has_gone_back;
 use crate::internal::marks::holds::Hold;
 use crate::internal::marks::incidents::is_rollback_stuck;
+use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::rollbacks::{in_git, is_rollback, yields_to_rollback};
 use crate::internal::marks::{
     CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,
@@ -87,7 +89,14 @@ impl Gates<'_> {
     }
 
     pub(super) fn built_in(&self, promotion: &VectorPromotion) -> Vec<GateState> {
-        let (view, mut closed) = (self.view, Vec::from_iter(self.rolled_back(&promotion.spec.vector)));
+        // No person has decided against a vector that has failed its watch, so whoever may retry an abort may retry that (V98).
+        let has_failed = || {
+            let mut failures = Ledger::of(&*self.view.stage).failures.into_iter();
+            failures.any(|failure| failure.vector == promotion.spec.vector && failure.cause.is_some())
+        };
+        let rolled_back = self.rolled_back(&promotion.spec.vector);
+        let rolled_back = rolled_back.filter(|_| !(Consent::of(promotion).names_version && has_failed()));
+        let (view, mut closed) = (self.view, Vec::from_iter(rolled_back));
         if self.has_source_gone_back(promotion) {
             let message = format!("{} has gone back from this vector; reject the promotion", promotion.spec.source);
             closed.push(GateState::built_in("source", "SourceWentBack", message));

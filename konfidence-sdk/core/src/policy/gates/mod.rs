@@ -211,9 +211,11 @@ impl<'a> Gates<'a> {
     fn of_adoption(&self, promotion: &VectorPromotion, adoption: &Adoption) -> Vec<GateState> {
         let by = format!("git:{}", if adoption.author.is_empty() { "unknown" } else { &adoption.author });
         let overridden = Overridden { by, reason: adoption.to_string(), until: Timestamp::MAX };
-        // The first vector was there before the gates.
+        // The first vector was there before the gates, a restore adopts the same one again, and no gate holds a read-only Stage.
+        let (present, is_read_only) = (self.view.vector(), InGit::of(&*self.view.stage).is_read_only);
+        let has_passed_gates = !present.is_empty() && present != adoption.vector && !is_read_only;
         let gates = self.common.iter().cloned().chain(self.of_vector(Some(promotion)));
-        let closed = gates.filter(|gate| !gate.is_open && !self.view.vector().is_empty());
+        let closed = gates.filter(|gate| !gate.is_open && has_passed_gates);
         closed.map(|gate| GateState { overridden: Some(overridden.clone()), ..gate }).collect()
     }
 

@@ -154,6 +154,7 @@ impl<'a> Deciding<'a> {
             deciding.show_source_waits();
             deciding.pass_on_rerun();
             deciding.show_waiting_rollback();
+            deciding.keep_rejections();
             let all_created = !matches!(deciding.creation, Creation::Create { .. } | Creation::NameTaken { .. });
             if all_started && all_created {
                 deciding.store_number_and_clean_up();

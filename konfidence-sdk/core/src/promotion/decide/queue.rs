@@ -163,7 +163,9 @@ impl Deciding<'_> {
         let Some(newest) = self.members.iter().rposition(is_successor) else { return };
         let lower = (0..newest).rev().filter(|index| self.members.get(*index).is_some_and(is_waiting));
         let limit = if self.snapshot.is_of_app() { super::apps::MAX_ON_OFFER } else { MAX_WAITING };
-        let surplus: Vec<_> = lower.skip(limit - 1).collect();
+        // A source that gets vectors quickly must not push each of them out before its wait is over.
+        let is_settled = |index: &usize| self.members.get(*index).is_some_and(|member| !self.is_counting(member));
+        let surplus: Vec<_> = lower.skip(limit - 1).filter(is_settled).collect();
         let Some(successor) = self.members.get(newest).map(Successor::of) else { return };
         for index in surplus.into_iter().rev() {
             self.supersede(index, &successor);

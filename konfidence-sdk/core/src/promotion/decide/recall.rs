@@ -10,7 +10,8 @@ use kube::ResourceExt;
 use super::creation::Creation;
 use super::{Deciding, NeededChecks};
 use crate::condition::foreign;
-use crate::internal::marks::{AUTOMATIC, Marked, ROLLBACK, Recall};
+use crate::internal::marks::rollbacks::{ROLLBACK_FROM, in_git};
+use crate::internal::marks::{AUTOMATIC, Marked, ROLLBACK, Recall, is_unproven};
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion};
 use crate::promotion::objects::overrule::Overrule;
 use crate::promotion::objects::state::Phase;
@@ -35,9 +36,10 @@ impl Deciding<'_> {
         target: &Stage,
     ) -> Result<Option<Creation>, NeededChecks> {
         let Some(recall) = Recall::of(target) else { return Ok(None) };
-        let record = self.snapshot.record_on(target).filter(|record| record.vector == recall.vector);
+        let record = self.snapshot.record_on(target).filter(|record| record.vector == target.spec.vector);
         let (Some(record), Some(vector)) = (record, recall.to.clone()) else { return Ok(None) };
-        let overrule = Overrule { vector: recall.vector.clone(), by: "its policy".into() };
+        let by = if is_unproven(target, &recall.vector) { "its policy" } else { "its watch" };
+        let overrule = Overrule { vector: recall.vector.clone(), by: by.into() };
         let mut annotations = BTreeMap::from([(annotation::OVERRULES.to_owned(), overrule.text())]);
         match self.members.iter().rfind(|it| it.sequence() > record.sequence && recall.is_answered_by(&it.stored)) {
             Some(answer) if answer.viewed == Phase::Rejected => return Ok(None),
@@ -60,10 +62,12 @@ impl Deciding<'_> {
         let source_version = self.snapshot.source(&config.spec.source).ok().map(|source| source.version);
         let new = NewPromotion { sequence, vector, target: config.spec.target.clone(), source_version, annotations };
         let mut promotion = Box::new(promotion(config, new));
-        // Whoever wrote the policy has approved this in advance.
+        // Like a revert, this waits for nobody.
         promotion.spec.require_approval = false;
         promotion.annotations_mut().remove(annotation::REQUIRES_APPROVAL);
         promotion.put(&ROLLBACK, Some(&recall.reason));
+        promotion.put(&ROLLBACK_FROM, in_git(target).filter(|present| *present == recall.vector).as_ref());
+        promotion.put(&AUTOMATIC, Some(&true));
         self.snapshot.stamp(&mut promotion, None);
         Ok(Some(Creation::Create { promotion, corrections: 0 }))
     }

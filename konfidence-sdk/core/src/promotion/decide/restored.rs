@@ -6,9 +6,13 @@ use konfidence_types::annotation;
 use kube::core::ResourceExt;
 
 use super::Deciding;
+use super::member::Member;
 use super::queue::Successor;
-use crate::promotion::objects::state::needs_approval;
+use crate::internal::marks::Marked;
+use crate::internal::marks::holds::{OFFER, REJECTED};
+use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::snapshot::controller_uid;
+use crate::promotion::steps::Action;
 
 impl Deciding<'_> {
     /// Returns whether the next member to start was restored before its config, which may come back suspended.
@@ -16,6 +20,15 @@ impl Deciding<'_> {
         let next = self.members.iter().rfind(|member| member.may_start());
         self.snapshot.config.is_absent()
             && next.is_some_and(|next| next.stored.annotations().contains_key(annotation::CONFIG_GENERATION))
+    }
+
+    /// Copies the rejection of a version in git to its annotations, so that drift does not offer it again after a restore.
+    pub(super) fn keep_rejections(&mut self) {
+        let is_unmarked =
+            |it: &Member| it.viewed == Phase::Rejected && it.stored.has(&OFFER) && !it.stored.has(&REJECTED);
+        if let Some(index) = self.members.iter().rposition(|member| is_unmarked(member) && !member.is_deleting()) {
+            self.annotate(index, Action::Stamp, REJECTED.name(), "true");
+        }
     }
 
     /// Supersedes the restored members that outrank a newer promotion, or that would run without an approval.

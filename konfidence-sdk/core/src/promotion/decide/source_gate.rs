@@ -14,6 +14,7 @@ use serde_json::json;
 use super::member::Member;
 use super::queue::Successor;
 use super::{Deciding, NeededChecks};
+use crate::internal::eligibility::Wait;
 use crate::internal::marks::holds::is_renewal;
 use crate::internal::marks::{GATED, REQUIRE_SOURCE_ROLLOUT};
 use crate::promotion::objects::source_gate::{awaits_source, soak};
@@ -39,12 +40,18 @@ impl Deciding<'_> {
             // For the same vector and target P7 decides, which keeps an approval.
             let is_unserved = self.members.get(index).is_some_and(|member| {
                 member.waits_for_source()
+                    && !self.is_counting(member)
                     && (member.vector() != newest.vector() || member.stored.spec.target != newest.stored.spec.target)
             });
             if is_unserved {
                 self.supersede(index, &Successor::of(&newest));
             }
         }
+    }
+
+    /// Returns whether the default wait of `member` goes on although the source may have a newer vector (V96).
+    pub(super) fn is_counting(&self, member: &Member) -> bool {
+        member.waits_for_source() && self.snapshot.default_wait(&member.stored, self.now).is_some_and(Wait::is_counting)
     }
 
     /// Stores the verdict on each member whose source has served its vector for the soak.
@@ -80,7 +87,8 @@ impl Deciding<'_> {
         if has_soak && !self.settled(Check::Serving(Key::of(stage)))? {
             return Ok(None);
         }
-        Ok(Serving::of(stage).ok().map(|serving| serving.stamp))
+        let serving = Serving::of(stage).ok().filter(|serving| serving.vector == promotion.spec.vector);
+        Ok(Some(serving.map_or_else(|| format!("{}@waited", stage.uid().unwrap_or_default()), |it| it.stamp)))
     }
 
     /// Writes `status.state` where it does not show whether a member waits for the source gate. No condition changes

@@ -22,6 +22,7 @@ use konfidence_types::{
 use kube::core::ResourceExt;
 
 use super::source_gate::awaits_source;
+use crate::internal::marks::holds::REJECTED;
 use crate::internal::marks::{CLEARANCE, GATED, Marked};
 
 /// The phase of a promotion. It is more detailed than the [`PromotionState`] in `status.state`: for example, it
@@ -83,6 +84,7 @@ impl Phase {
     /// Returns the phase that `promotion` has once `conditions` are written.
     pub(crate) fn with_conditions(promotion: &VectorPromotion, conditions: &[Condition]) -> Self {
         match Self::of(conditions, needs_approval(promotion)) {
+            _ if conditions.is_empty() && promotion.has(&REJECTED) => Self::Rejected,
             Self::Ready if awaits_source(promotion) || awaits_clearance(promotion) => Self::Waiting,
             phase => phase,
         }

@@ -11,7 +11,10 @@ use konfidence_types::{Stage, TargetRef, VectorPromotion, condition};
 use super::version::split_vector;
 use crate::condition::foreign;
 use crate::internal::list;
+use crate::internal::marks::AUTOMATIC;
 use crate::internal::marks::apps::IN_GIT;
+use crate::internal::marks::ledger::Ledger;
+use crate::internal::marks::rollbacks::ROLLBACK_FROM;
 use crate::internal::marks::rollbacks::{has_reverted, in_git, is_on_its_way};
 use crate::internal::marks::{Abort, Marked, has_application};
 use crate::internal::vector_version::is_called;
@@ -88,6 +91,13 @@ impl Past<'_> {
         let mut good = earlier.iter().filter(|earlier| earlier.flaw.is_none()).map(|earlier| &*earlier.vector);
         // Someone who comes just after an automatic revert means the vector that has failed, and not the one that runs again.
         let is_reverted = self.is_active(&left) && has_reverted(self.stage, self.activated);
+        if let Some(failed) = self.reverted_by_watch(&left) {
+            let further = good.next().map(|vector| format!("; to go further back, run {}", self.command(vector)));
+            return Err(format!(
+                "Konfidence has already rolled {failed} back, after it failed{}",
+                further.unwrap_or_default()
+            ));
+        }
         let vector = if is_reverted { Some(&*left) } else { good.next() };
         let skipped = earlier.iter().take_while(|earlier| !is_reverted && Some(&*earlier.vector) != vector);
         let warnings: Vec<_> = skipped.filter_map(|earlier| self.failure_of(earlier)).collect();
@@ -96,6 +106,13 @@ impl Past<'_> {
             return Err(self.returned_already(vector, good.next()));
         }
         Ok((vector.into(), warnings))
+    }
+
+    /// Returns the vector that a failed watch has taken out of git, if the `present` one has replaced it and does not fail (V97).
+    fn reverted_by_watch(&self, present: &str) -> Option<String> {
+        let last = self.promotions.iter().find(|it| Phase::of_promotion(it).was_started())?;
+        let runs = Ledger::of(self.stage).entry(present).is_some_and(|entry| entry.failure.is_none());
+        last.value(&ROLLBACK_FROM).filter(|_| last.has(&AUTOMATIC) && last.spec.vector == present && runs)
     }
 
     /// Returns the newest vector without a flaw that is older than `vector`.

@@ -9,10 +9,13 @@ use konfidence_types::{GoDuration, SourceRef, Stage, VectorPromotion};
 use super::Snapshot;
 use super::missing::Missing;
 use super::source::SourceKey;
+use crate::internal::eligibility::{Consent, Wait};
+use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::remote::is_taken_back;
 use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history};
 pub(crate) use crate::internal::stages::Serving;
 use crate::internal::stages::first_pod;
+use crate::internal::versions::committed_changes;
 use crate::kernel::Seen;
 use crate::kernel::gate::Verdict;
 use crate::promotion::objects::source_gate::soak;
@@ -48,8 +51,42 @@ impl Snapshot {
         }
     }
 
-    /// Returns whether the source of `promotion` has served its vector for the soak, whatever was stored earlier.
+    /// Returns how far `promotion` is with the default wait of a stage in git. `None`: it has no such wait (V96).
+    pub(crate) fn default_wait(&self, promotion: &VectorPromotion, now: Timestamp) -> Option<Wait> {
+        let (spec, vector) = (&promotion.spec, &promotion.spec.vector);
+        soak(promotion, &spec.source).ok()?.filter(|soak| *soak == GoDuration::ZERO)?;
+        let (source, target) = (self.source_stage(&spec.source).ok()??, self.target_stage(&spec.target).ok()?);
+        let wait = Wait::before(target, source, vector, now).filter(|_| !is_unproven(source, vector))?;
+        let changes = committed_changes(&Ledger::of(&**target).present()?, &Ledger::of(source).versions(vector)?);
+        let was_active = vector_history(source).contains(vector);
+        Some(if was_active && Consent::of(promotion).skips_wait(&changes) { Wait::Over } else { wait })
+    }
+
+    /// Returns whether the source of `promotion` has served its vector long enough, whatever was stored earlier.
     pub(crate) fn source_gate(&self, promotion: &VectorPromotion, now: Timestamp) -> Verdict {
+        let (source, vector) = (&promotion.spec.source, &promotion.spec.vector);
+        let Some(wait) = self.default_wait(promotion, now) else { return self.soak_in_source(promotion, now) };
+        let stage = self.source_stage(source).ok().flatten();
+        // An earlier run does not count for a vector that the source is being given again.
+        let is_arriving =
+            stage.is_some_and(|stage| stage.spec.vector == *vector && !crate::internal::marks::is_active(stage));
+        let waits = |detail: String, until| Verdict::Wait {
+            reason: "SourceNotActive",
+            message: format!("waits until its vector has run well in {source} for two minutes{detail}"),
+            until,
+        };
+        match wait {
+            Wait::Over if !is_arriving => Verdict::Open,
+            Wait::Until(end) => waits(format!(", which is at {end}"), Some(end)),
+            _ => match self.soak_in_source(promotion, now) {
+                Verdict::Open if wait != Wait::Over => waits(String::new(), None),
+                verdict => verdict,
+            },
+        }
+    }
+
+    /// Returns whether the source of `promotion` has served its vector for the soak.
+    fn soak_in_source(&self, promotion: &VectorPromotion, now: Timestamp) -> Verdict {
         let (source, vector) = (&promotion.spec.source, &promotion.spec.vector);
         let soak: GoDuration = match soak(promotion, source) {
             Ok(Some(soak)) => soak,

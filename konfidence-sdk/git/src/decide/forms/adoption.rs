@@ -9,7 +9,7 @@ use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_core::text::OneLine;
 
 use crate::decide::goal::{Cause, Goal};
-use crate::decide::{eligibility, release};
+use crate::decide::{eligibility, own_changes, release};
 use crate::exchange::Answer;
 use crate::fault::Fault;
 use crate::load::View;
@@ -61,7 +61,8 @@ pub(super) fn adopt(
     if vector? != view.wanted.vector || !is_answered {
         return Ok(None);
     }
-    let goal = Goal { stage_vector: &view.wanted, values: answer.values.clone(), cause: Cause::Person };
+    let goal =
+        Goal { stage_vector: &view.wanted, values: answer.values.clone(), cause: Cause::Person, is_partial: false };
     let mut release = release::new(view, record, &goal, answer, now);
     release.is_adopted = true;
     release.link = edit.adoption.as_ref().map(|adoption| release::link_to(view, &adoption.commit));
@@ -69,6 +70,8 @@ pub(super) fn adopt(
     if release.changed.len() == 1 {
         release.required.clone_from(&release.changed);
     }
+    release.own = record.committed.as_ref().and_then(|last| own_changes::remaining(view, last, &answer.values, now));
+    release.changed.extend(release.own.iter().flat_map(|own| own_changes::components(view, own)));
     release.goes_back |= view.active.as_ref().is_some_and(|active| active.vector == release.vector);
     // The cluster may have got the values long ago, so every attempt counts, and no trouble is an excuse.
     let templates = std::mem::take(&mut release.baseline.templates);

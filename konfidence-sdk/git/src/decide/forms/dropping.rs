@@ -5,7 +5,7 @@ use konfidence_sdk_core::internal::named::{Choices, is_same_version};
 use konfidence_sdk_core::kernel::{Step, Write};
 
 use crate::decide::confirmed;
-use crate::decide::guards::reverts_by_itself;
+use crate::decide::guards::{has_harmless_chart, may_lose_data};
 use crate::load::{StageVector, View};
 use crate::record::Phase;
 use crate::versions::versions_in_name;
@@ -64,7 +64,9 @@ fn leave_out(view: &View, choices: &mut Choices, dropped: &str, kept: &StageVect
         // The next vector would otherwise undo what is not reverted automatically (V18, V22).
         let mut fields = view.target.fields.iter().filter(|field| field.component == *name);
         let is_hotfix = record.hotfixes.get(name).is_some_and(|hotfix| is_same_version(&hotfix.version, &version));
-        if is_automatic && (is_hotfix || !fields.all(|field| reverts_by_itself(record, field))) {
+        if is_automatic
+            && (is_hotfix || fields.any(|field| may_lose_data(view, record, field, has_harmless_chart(record))))
+        {
             continue;
         }
         if let Some(instead) = kept.get(name).or(record.unversioned.get(name)) {

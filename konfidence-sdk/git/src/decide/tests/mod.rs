@@ -46,6 +46,7 @@ fn view(wanted: &str) -> View {
         observed: Vec::new(),
         app: None,
         landscape: "prod".into(),
+        failing_apps: Vec::new(),
         source: crate::load::source::Source::default(),
         promotion: None,
         template: None,

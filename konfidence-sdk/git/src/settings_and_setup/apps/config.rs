@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use konfidence_sdk_base::document::{self, Mistake, read_names, read_stages};
 use konfidence_sdk_base::located;
-use konfidence_types::GoDuration;
 use konfidence_types::git::GitTarget;
 use konfidence_types::policy::{Check, StagePolicySpec};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -15,7 +14,7 @@ use super::gates::{CheckEntry, Gates};
 use super::windows::{self, WindowEntry};
 use crate::settings_and_setup::Project;
 use crate::settings_and_setup::config::{Names, Repository, require_name};
-use crate::settings_and_setup::stages::{StageReader, namespace_of, stage_entry};
+use crate::settings_and_setup::stages::{StageReader, forget_pods, namespace_of, stage_entry};
 
 /// A repository whose apps are each promoted by themselves.
 #[derive(Deserialize, JsonSchema)]
@@ -34,9 +33,8 @@ struct File {
     apps: Vec<AppsEntry>,
     /// The Helm release of Konfidence's controllers, as `NAMESPACE/RELEASE`. Absent: `konfidence-system/konfidence`.
     installation: Option<String>,
-    /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: no.
-    #[serde(default)]
-    require_running_pod: bool,
+    /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: yes.
+    require_running_pod: Option<bool>,
 }
 
 #[derive(JsonSchema)]
@@ -55,10 +53,6 @@ stage_entry!(AppsStage {
     /// The number of different people who have to approve a version.
     #[serde(default, deserialize_with = "read_approvals")]
     approvals: Option<i32>,
-    /// How long a version has to run in the source stage before it enters this one, such as `1h`.
-    #[schemars(with = "Option<String>")]
-    #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read")]
-    soak: Option<GoDuration>,
     /// The recurring period in which versions may enter, or a list of such periods.
     #[serde(default, deserialize_with = "windows::read")]
     #[schemars(with = "Option<windows::Windows>")]
@@ -125,8 +119,7 @@ impl File {
                 move `approveConfiguration` to a later stage";
             return Err(Mistake::new(format!("stages.{name}.approveConfiguration"), why));
         }
-        let gates =
-            Gates { approvals: stage.approvals, soak: stage.soak, windows: &stage.window, checks: &stage.checks };
+        let gates = Gates { approvals: stage.approvals, windows: &stage.window, checks: &stage.checks };
         let policy = gates.policy(name, &target)?;
         Ok(Environment { name: name.into(), namespace: namespace_of(&self.project, name), target, policy })
     }
@@ -143,6 +136,13 @@ impl Apps {
         has_apps(text).then(|| {
             Self::new(document::parse(text).map_err(|it| format!("{it}{hint}"))?, text).map_err(|it| it.in_text(text))
         })
+    }
+
+    /// Returns the same project for controllers that may not read pods.
+    #[must_use]
+    pub fn without_pods(mut self) -> Self {
+        self.environments.iter_mut().for_each(|stage| forget_pods(&mut stage.target));
+        self
     }
 
     /// Returns the JSON schema of such a file.
@@ -174,7 +174,7 @@ impl Apps {
         let mut reader = StageReader {
             project: &file.project,
             git: &file.git,
-            requires_running_pod: file.require_running_pod,
+            requires_running_pod: file.require_running_pod.unwrap_or(true),
             merge_is_approval: true,
             earlier: Vec::new(),
         };

@@ -24,6 +24,9 @@ use crate::settings_and_setup::stages::rules_of;
 const MAX_APPROVALS: i32 = 32;
 const MAX_CHECKS: usize = 8;
 
+/// What a trial has in place of the default wait and the default watch.
+const TRIAL_WAIT: GoDuration = GoDuration::ZERO;
+pub(super) const TRIAL_WATCH: GoDuration = GoDuration::from_secs(60);
 /// How long a query runs if its check has no `for`.
 const QUERY_DURATION: GoDuration = GoDuration::from_secs(300);
 
@@ -47,9 +50,9 @@ pub(super) struct CheckEntry {
 }
 
 /// The keys of one stage that become its policy.
-pub(super) struct Gates<'a> {
+#[derive(Default)]
+pub(in crate::settings_and_setup) struct Gates<'a> {
     pub(super) approvals: Option<i32>,
-    pub(super) soak: Option<GoDuration>,
     pub(super) windows: &'a [WindowEntry],
     pub(super) checks: &'a [CheckEntry],
 }
@@ -63,7 +66,11 @@ fn gate(name: &str, configure: impl FnOnce(&mut Gate)) -> Gate {
 
 impl Gates<'_> {
     /// Returns the policy of `stage`, or `None` if it has neither a gate nor a check.
-    pub(super) fn policy(&self, stage: &str, target: &GitTarget) -> Result<Option<StagePolicySpec>, Mistake> {
+    pub(in crate::settings_and_setup) fn policy(
+        &self,
+        stage: &str,
+        target: &GitTarget,
+    ) -> Result<Option<StagePolicySpec>, Mistake> {
         let place = |key: &str| format!("stages.{stage}.{key}");
         let source = named_by(target);
         let mut policy = StagePolicySpec::default();
@@ -78,10 +85,13 @@ impl Gates<'_> {
             }
             policy.gates.push(gate("approvals", |gate| gate.approvals.get_or_insert_default().required = required));
         }
-        if let Some(duration) = self.soak {
+        if let Some(duration) = rules_of(target).soak.filter(|soak| *soak != GoDuration::ZERO) {
             let mut served_in = ServedIn::default();
             served_in.landscape = source.unwrap_or_default().into();
             served_in.duration = Some(duration);
+            if target.app.is_none() {
+                served_in.name.clone_from(&served_in.landscape);
+            }
             policy.gates.push(gate("soak", |gate| gate.served_in.push(served_in)));
         }
         policy.gates.extend(windows::gates(self.windows, &place("window"))?);
@@ -246,9 +256,13 @@ impl Environment {
                 (_, Some(it)) => {
                     windows.push(json!({"schedule": it.schedule, "duration": it.duration, "timeZone": it.time_zone}));
                 }
-                _ => keys.push(format!("soak: {}", json!(gate.served_in.first().and_then(|source| source.duration)))),
+                _ => {}
             }
         }
+        let rules = rules_of(&self.target);
+        keys.extend(rules.source.map(|_| format!("soak: {}", rules.soak.unwrap_or(TRIAL_WAIT))));
+        keys.push(format!("watch: {}", rules.watch.unwrap_or(TRIAL_WATCH)));
+        keys.extend(rules.holds_others.map(|holds| format!("holdsOthers: {holds}")));
         keys.extend((!windows.is_empty()).then(|| format!("window: {}", json!(windows))));
         keys.extend(rules_of(&self.target).approve_configuration.then(|| "approveConfiguration: true".into()));
         keys.join(", ")

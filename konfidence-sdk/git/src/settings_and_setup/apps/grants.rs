@@ -33,6 +33,9 @@ pub struct SetupRecord {
     pub search_namespaces: BTreeSet<String>,
     /// Whether new apps join by themselves.
     pub auto_join: bool,
+    /// Whether the controllers were not granted pods.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hides_pods: bool,
     /// The `konfidence.yaml` that new apps follow. It is absent while a set-up is in progress, so that none joins before its gates exist.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) file: Option<String>,
@@ -44,7 +47,7 @@ pub struct SetupRecord {
 impl Default for SetupRecord {
     fn default() -> Self {
         let search_namespaces = ["argocd".into(), "flux-system".into()].into();
-        Self { search_namespaces, auto_join: false, file: None, left_out: BTreeSet::new() }
+        Self { search_namespaces, auto_join: false, hides_pods: false, file: None, left_out: BTreeSet::new() }
     }
 }
 

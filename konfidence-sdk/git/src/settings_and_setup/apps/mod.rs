@@ -16,7 +16,7 @@ mod config;
 mod entry;
 mod examination;
 mod expansion;
-mod gates;
+pub(super) mod gates;
 mod grants;
 pub(crate) mod joining;
 mod matching;

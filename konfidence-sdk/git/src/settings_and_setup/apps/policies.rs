@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk_base::list;
+use konfidence_sdk_core::internal::eligibility::DEFAULT_WAIT;
 use konfidence_types::git::GitTarget;
 use konfidence_types::policy::{Check, Gate, Rollout, StagePolicy, StagePolicySpec};
 use konfidence_types::{Conditions, GoDuration};
@@ -11,8 +12,10 @@ use kube::ResourceExt;
 
 use super::{Expansion, Recorded};
 use crate::access::is_read_only;
+use crate::decide::DEFAULT_WATCH;
 use crate::load::source::named_by;
 use crate::settings_and_setup::stages::rules_of;
+use crate::settings_and_setup::{Project, TEMPLATE};
 
 /// The label of the policies that the set-up writes. It changes no other policy.
 pub const FROM_FILE: &str = "konfidence.cloud/from-file";
@@ -124,14 +127,83 @@ impl<'a> Rule<'a> {
     }
 }
 
-/// Returns what a flow can wait for, each with whether that of `target` does.
-fn flow_rules(target: &GitTarget) -> [(&'static str, bool); 3] {
-    let rules = rules_of(target);
-    [
-        ("an approval", rules.require_approval),
-        ("a merge by a person", target.pull_request && !target.auto_merge),
-        ("a pod to run the version in an earlier stage", rules.require_running_pod),
-    ]
+/// Returns a sentence about each way in which the flow to `stage` would wait for less, or would revert less.
+fn loosened_flow(stage: &str, old: &GitTarget, new: &GitTarget) -> Vec<String> {
+    let waits = |target: &GitTarget| {
+        let rules = rules_of(target);
+        [
+            ("an approval", rules.require_approval),
+            ("a merge by a person", target.pull_request && !target.auto_merge),
+            ("a pod to run the version in an earlier stage", rules.require_running_pod),
+        ]
+    };
+    let dropped = waits(old).into_iter().zip(waits(new)).filter(|((_, held), (_, holds))| *held && !holds);
+    let mut sentences: Vec<_> =
+        dropped.map(|((rule, _), _)| format!("promotions into the stage {stage} no longer wait for {rule}")).collect();
+    let (old, new) = (rules_of(old), rules_of(new));
+    // The change of a soak into another one is a change of its policy.
+    let is_shortened = new.soak.filter(|soak| old.soak.is_none() && soak.as_signed_duration() < DEFAULT_WAIT);
+    sentences.extend(is_shortened.filter(|_| old.source.is_some()).map(|soak| {
+        format!("promotions into the stage {stage} wait for {soak} in the source stage instead of two minutes")
+    }));
+    let [before, after] = [old.watch, new.watch].map(|watch| watch.unwrap_or(DEFAULT_WATCH));
+    sentences.extend(
+        (after < before).then(|| format!("the stage {stage} watches its releases for {after} instead of {before}")),
+    );
+    let stops_holding = old.holds_others != Some(false) && new.holds_others == Some(false);
+    sentences.extend(stops_holding.then(|| no_longer_holds(stage)));
+    sentences
+}
+
+fn no_longer_holds(stage: &str) -> String {
+    format!("a failure in the stage {stage} no longer holds the version in all other stages")
+}
+
+/// Returns a sentence if a stage no longer follows its `old` source, directly or through the `earlier` stages.
+fn lost_source<'a>(stage: &str, old: &GitTarget, mut earlier: impl Iterator<Item = &'a str>) -> Option<String> {
+    let source = named_by(old).filter(|source| earlier.all(|earlier| earlier != *source))?;
+    Some(format!("promotions into the stage {stage} no longer wait until the version has run in {source}"))
+}
+
+/// Refuses a stage's `policy` if a person has written one with its name.
+fn require_free_name(
+    stage: &str,
+    policy: Option<&StagePolicySpec>,
+    written: &[&Arc<StagePolicy>],
+) -> Result<(), String> {
+    let name = policy_of(stage);
+    if policy.is_some() && written.iter().any(|policy| policy.name_any() == name) {
+        return Err(format!(
+            "`konfidence setup` stores the gates of the stage {stage} in a StagePolicy named {name}, but you \
+             already have a policy with that name; rename your policy"
+        ));
+    }
+    Ok(())
+}
+
+impl Project {
+    /// Compares the rules of a file with `components` with the project's `live` policies and its `recorded` targets.
+    ///
+    /// # Errors
+    /// If a policy that a person has written is in the way.
+    pub fn gate_changes(&self, live: &[Arc<StagePolicy>], recorded: &Recorded) -> Result<GateChanges, String> {
+        let in_force = live.iter().filter(|policy| !policy.spec.lifted);
+        let (own, written): (Vec<_>, Vec<_>) = in_force.partition(|policy| policy.labels().contains_key(FROM_FILE));
+        let source_of = |name: &&str| named_by(&self.stages.iter().find(|stage| stage.name == *name)?.target);
+        let mut changes = GateChanges::default();
+        for stage in &self.stages {
+            require_free_name(&stage.name, stage.policy.as_ref(), &written)?;
+            if let Some(stored) = recorded.get(&format!("{}/{TEMPLATE}", stage.name)) {
+                let earlier = std::iter::successors(named_by(&stage.target), source_of);
+                changes.loosened.extend(lost_source(&stage.name, stored, earlier));
+                changes.loosened.extend(loosened_flow(&stage.name, stored, &stage.target));
+            }
+            let name = policy_of(&stage.name);
+            let before = own.iter().find(|policy| policy.name_any() == name);
+            changes.add(name, before.map(|policy| &policy.spec), stage.policy.as_ref());
+        }
+        Ok(changes)
+    }
 }
 
 impl GateChanges {
@@ -213,19 +285,10 @@ impl Expansion<'_> {
     ) -> Result<GateChanges, String> {
         let in_force = live.iter().filter(|policy| !policy.spec.lifted);
         let (mut own, written): (Vec<_>, Vec<_>) = in_force.partition(|policy| policy.labels().contains_key(FROM_FILE));
-        let mut changes = GateChanges::default();
-        // Scripts change these keys with `--yes` alone, and have to keep working until their file has gates.
-        let has_gates = !own.is_empty() || self.apps.environments.iter().any(|stage| stage.policy.is_some());
-        *(if has_gates { &mut changes.loosened } else { &mut changes.warnings }) = self.loosened_flows(recorded);
+        let mut changes = GateChanges { loosened: self.loosened_flows(recorded), ..GateChanges::default() };
         for stage in &self.apps.environments {
             let name = policy_of(&stage.name);
-            if stage.policy.is_some() && written.iter().any(|policy| policy.name_any() == name) {
-                return Err(format!(
-                    "`konfidence setup` stores the gates of the stage {} in a StagePolicy named {name}, but you \
-                     already have a policy with that name; rename your policy",
-                    stage.name
-                ));
-            }
+            require_free_name(&stage.name, stage.policy.as_ref(), &written)?;
             let rival = written
                 .iter()
                 .find(|policy| policy.spec.target.landscape == stage.name && policy.spec.rollout.is_some());
@@ -290,17 +353,17 @@ impl Expansion<'_> {
                 |name: &&str| named_by(&stages.iter().find(|stage| stage.environment.name == *name)?.target);
             for stage in stages.iter().filter(|stage| !is_read_only(&stage.target)) {
                 let Some(stored) = recorded.get(&stage.to_string()) else { continue };
-                let Some(source) = named_by(stored) else { continue };
                 let name = &stage.environment.name;
-                if std::iter::successors(named_by(&stage.target), source_of).all(|earlier| earlier != source) {
-                    sentences.insert(format!(
-                        "promotions into the stage {name} no longer wait until the version has run in {source}"
+                if named_by(stored).is_some() {
+                    sentences.extend(lost_source(
+                        name,
+                        stored,
+                        std::iter::successors(named_by(&stage.target), source_of),
                     ));
-                }
-                for ((rule, held), (_, holds)) in flow_rules(stored).into_iter().zip(flow_rules(&stage.target)) {
-                    sentences.extend(
-                        (held && !holds).then(|| format!("promotions into the stage {name} no longer wait for {rule}")),
-                    );
+                    sentences.extend(loosened_flow(name, stored, &stage.target));
+                } else if rules_of(stored).holds_others != Some(false) && rules_of(&stage.target).holds_others.is_some()
+                {
+                    sentences.insert(no_longer_holds(name));
                 }
             }
         }

@@ -4,6 +4,7 @@ use konfidence_sdk_base::document;
 use serde_json::{Value, json};
 
 use super::Apps;
+use super::gates::TRIAL_WATCH;
 use super::proposal::entry_lines;
 use crate::settings_and_setup::proposal::scalar;
 use crate::settings_and_setup::stages::rules_of;
@@ -68,7 +69,10 @@ impl Apps {
 
     /// Returns a sentence about the gates that a trial honours, and about the checks that it leaves out.
     pub fn notes_on_trial(&self) -> Vec<String> {
-        let mut notes = Vec::new();
+        let mut notes = vec![format!(
+            "the trial shortens two default times: a version goes on as soon as it runs, instead of after two minutes, \
+             and a release is watched for {TRIAL_WATCH} instead of ten minutes"
+        )];
         for stage in &self.environments {
             let name = &stage.name;
             let gates = stage.policy.as_ref().map_or(&[][..], |policy| &policy.gates);

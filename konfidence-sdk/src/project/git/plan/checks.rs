@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_types::policy::StagePolicy;
 use serde_json::json;
 
 use super::{AppWrites, Predecessor, SetupPlan, SetupRequest, Writes, summary};
 use crate::git::project::internal::{
-    Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
-    secret_with, some_of,
+    Apps, Changes, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded,
+    remarks_on_host, secret_with, some_of,
 };
 use crate::git::project::{Project as ProjectFile, credentials};
 use crate::policy::internal::mistake_in_check;
@@ -19,7 +20,7 @@ use crate::project::git::apps::PlannedStage;
 use crate::project::git::{PACE, Patience, SetupHost};
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::store::{Key, Namespace, ObjectStore, Query};
+use crate::store::{Key, Namespace, ObjectStore, Query, StoreError};
 
 pub(super) fn refused(why: impl std::fmt::Display) -> PushesError {
     PushesError::Refused(format!("{why}; nothing was changed"))
@@ -39,6 +40,7 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
     pub async fn plan_setup(&self, request: &SetupRequest, host: &impl SetupHost) -> Result<SetupPlan, ProjectError> {
         let entry = self.entry(false);
         let apps = parse(&request.file, &self.name).map_err(PushesError::Invalid)?;
+        let apps = if request.hides_pods { apps.without_pods() } else { apps };
         let record = entry.choices(&apps, request).await?;
         let secret = self.secret(&apps.project, &apps.environments[0].target.url, request).await?;
         let landscapes = entry.landscapes().await?;
@@ -47,7 +49,8 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         let expansion = Box::pin(find_apps(&apps, request, &secret, &record, &recorded, host)).await?;
         let changes = Box::pin(self.compare_apps(&expansion)).await?;
         let policies = entry.store.list_live(&Query::<StagePolicy>::within(&self.name)).await?.items;
-        let gates = expansion.gate_changes(&policies, &recorded, request.prunes).map_err(refused)?;
+        let mut gates = expansion.gate_changes(&policies, &recorded, request.prunes).map_err(refused)?;
+        gates.loosened.extend(entry.lost_by_rename(&changes, &policies).await?);
         let examination = entry.examine_clusters(&expansion, request, &secret, host).await?;
 
         let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
@@ -63,7 +66,8 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
         summary.extend_from_slice(&predecessor.lines);
         summary.extend(summary::of_candidates(&expansion).filter(|_| predecessor.is_rebuilt));
         let others = predecessor.pull_requests.iter().map(|request| Err(request.describe())).collect();
-        summary.extend(gates.loosened.iter().map(|sentence| format!("setup loosens a gate or check: {sentence}")));
+        gates.loosened.extend(predecessor.loosened.clone());
+        summary.extend(summary::of_loosened(&gates));
 
         let mut common = vec![json!(secret)];
         common.extend(expansion.common_objects(&changes, !request.hides_pods, &record));
@@ -75,7 +79,9 @@ impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
             (is_read_only || stage.unmatched().is_some()) && changes.changed.contains(&stage.to_string())
         });
         let header = ["app".into()].into_iter().chain(apps.environments.iter().map(|stage| stage.name.clone()));
-        let findings = [summary::findings(&expansion, &changes, &gates), examination.findings, others].concat();
+        let of_pods = summary::of_running_pods(&expansion, &recorded).into_iter().map(Err).collect();
+        let findings =
+            [summary::findings(&expansion, &changes, &gates), examination.findings, others, of_pods].concat();
         let writes = AppWrites {
             stages: PlannedStage::all(&expansion),
             removed: if request.prunes { changes.gone.values().cloned().collect() } else { Vec::new() },
@@ -197,12 +203,39 @@ impl Entry<'_> {
         Ok(last)
     }
 
+    /// Returns a sentence about each freeze and each failure of a Stage that goes while another one comes, as in a rename.
+    async fn lost_by_rename(
+        &self,
+        changes: &Changes,
+        policies: &[Arc<StagePolicy>],
+    ) -> Result<Vec<String>, StoreError> {
+        let mut lost = Vec::new();
+        for (name, key) in &changes.gone {
+            let Some((stage, app)) = name.split_once('/') else { continue };
+            let mut new = changes.new.iter().filter_map(|new| new.split_once('/'));
+            let Some((new_stage, new_app)) = new.find(|new| new.0 == stage || new.1 == app) else { continue };
+            let freezes =
+                policies.iter().filter(|it| !it.spec.lifted && it.spec.gates.iter().any(|gate| gate.freeze.is_some()));
+            let mut targets = freezes.map(|policy| &policy.spec.target);
+            if targets.any(|target| target.covers(stage, app) && !target.covers(new_stage, new_app)) {
+                lost.push(format!("the freeze of {name} does not cover the new {new_stage}/{new_app}"));
+            }
+            let ledger = self.store.get_live(key).await?.map(|gone| Ledger::of(&*gone)).unwrap_or_default();
+            let failure = ledger.failures.first();
+            lost.extend(
+                failure.map(|it| format!("the new {new_stage}/{new_app} does not know what {name} does: {it}")),
+            );
+        }
+        Ok(lost)
+    }
+
     /// Returns the last set-up's choices with those of `request`.
     async fn choices(&self, apps: &Apps, request: &SetupRequest) -> Result<SetupRecord, PushesError> {
         let stages = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
         let own = self.require_own_namespaces(&apps.project, stages).await?;
         let mut record = own.and_then(|own| own.value(&GIT_SETUP)).unwrap_or_default();
         record.auto_join = request.auto_join.unwrap_or(record.auto_join);
+        record.hides_pods = request.hides_pods;
         if !request.search_namespaces.is_empty() {
             record.search_namespaces = request.search_namespaces.iter().cloned().collect();
         }

@@ -6,13 +6,14 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::Landscape;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_TYPE;
+use konfidence_types::policy::StagePolicy;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::checks::refused;
 use super::{SetupPlan, SetupRequest, Writes};
 use crate::git::GitStore;
-use crate::git::project::internal::{prove, remarks_on_host};
+use crate::git::project::internal::{GateChanges, prove, recorded, remarks_on_host};
 use crate::git::project::{Project as ProjectFile, Versions, examine, vector_of};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
@@ -25,6 +26,8 @@ pub(super) struct ComponentWrites {
     /// What git has for each stage.
     pub(super) versions: Vec<Versions>,
     pub(super) objects: Vec<Value>,
+    pub(super) gates: GateChanges,
+    pub(super) has_new_stage: bool,
 }
 
 #[doc(hidden)]
@@ -38,6 +41,7 @@ impl<S: ReleaseStore + GitStore + Clone + 'static> Project<S> {
     pub async fn plan_setup_of_components(&self, request: &SetupRequest) -> Result<SetupPlan, ProjectError> {
         let file = ProjectFile::parse(&request.file).unwrap_or(Err("konfidence.yaml has no `git` key".into()));
         let file = file.map_err(PushesError::Invalid)?;
+        let file = if request.hides_pods { file.without_pods() } else { file };
         let (entry, git) = (self.entry(false), &*request.git);
         let secret: Secret = self.secret(&file, &file.stages[0].target.url, request).await?;
         entry.require_own_namespaces(&file, file.stages.iter().map(|stage| file.namespace_of(stage)).collect()).await?;
@@ -82,6 +86,14 @@ impl<S: ReleaseStore + GitStore + Clone + 'static> Project<S> {
         let predecessor = Box::pin(self.predecessor(git, &secret, &stages)).await?;
         summary.extend_from_slice(&predecessor.lines);
         summary.extend(self.offered_again(&file).await?);
+        let recorded = recorded(&targets, &entry.landscapes().await?);
+        let policies = entry.store.list_live(&Query::<StagePolicy>::within(&self.name)).await?.items;
+        let mut gates = file.gate_changes(&policies, &recorded).map_err(refused)?;
+        gates.loosened.extend(predecessor.loosened.clone());
+        summary.extend_from_slice(&gates.tightened);
+        summary.extend(super::summary::of_loosened(&gates));
+        summary.push(file.describe_secret());
+        let has_new_stage = recorded.len() < file.stages.len();
 
         let grants = if request.allows_refresh { file.optional_grants() } else { Vec::new() };
         summary.extend((!grants.is_empty()).then(|| {
@@ -93,7 +105,7 @@ impl<S: ReleaseStore + GitStore + Clone + 'static> Project<S> {
             let names = Vec::from_iter(pod_namespaces).join(", ");
             summary.push(format!("the controllers may list the workloads and pods in these namespaces: {names}"));
         }
-        let writes = Writes::Components(Box::new(ComponentWrites { file, versions, objects }));
+        let writes = Writes::Components(Box::new(ComponentWrites { file, versions, objects, gates, has_new_stage }));
         Ok(self.plan(request, summary, predecessor, writes))
     }
 }

@@ -121,7 +121,7 @@ impl SetupPlan {
     pub fn loosened_gates(&self) -> &[String] {
         match &self.writes {
             Writes::Apps(writes) => &writes.gates.loosened,
-            Writes::Components(_) => &[],
+            Writes::Components(writes) => &writes.gates.loosened,
         }
     }
 

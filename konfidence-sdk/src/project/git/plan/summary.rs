@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_types::git::GitTarget;
+
 use super::SetupRequest;
-use crate::git::project::internal::{Changes, Expansion, GateChanges, SetupRecord, some_of};
+use crate::git::project::internal::{AppStage, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of};
 
 pub(super) fn of_changes(
     expansion: &Expansion<'_>,
@@ -27,6 +29,10 @@ pub(super) fn of_changes(
     lines
 }
 
+pub(super) fn of_loosened(gates: &GateChanges) -> impl Iterator<Item = String> {
+    gates.loosened.iter().map(|sentence| format!("setup loosens a gate or check: {sentence}"))
+}
+
 /// Names the versions that a stage lacks of its source. In a new project, each of them needs an approval (V34).
 pub(super) fn of_candidates(expansion: &Expansion<'_>) -> Option<String> {
     let mut waiting = Vec::new();
@@ -48,7 +54,7 @@ pub(super) fn of_candidates(expansion: &Expansion<'_>) -> Option<String> {
 }
 
 pub(super) fn of_grants(expansion: &Expansion<'_>, request: &SetupRequest, record: &SetupRecord) -> Vec<String> {
-    let mut lines = Vec::new();
+    let mut lines = vec![expansion.apps.project.describe_secret()];
     let branches: BTreeSet<_> =
         expansion.apps.environments.iter().map(|stage| (&stage.target.branch, &stage.target.url)).collect();
     for (branch, url) in branches {
@@ -81,6 +87,19 @@ pub(super) fn of_grants(expansion: &Expansion<'_>, request: &SetupRequest, recor
         ));
     }
     lines
+}
+
+/// Names a stored project that lacks `requireRunningPod`, although its file has that or takes it by default.
+pub(super) fn of_running_pods(expansion: &Expansion<'_>, recorded: &Recorded) -> Option<String> {
+    let requires = |target: &GitTarget| target.flow.as_ref().is_some_and(|flow| flow.require_running_pod);
+    let lacks = |stage: &AppStage<'_>| {
+        requires(&stage.target) && recorded.get(&stage.to_string()).is_some_and(|it| !requires(it))
+    };
+    expansion.stages.iter().any(lacks).then(|| {
+        "the stored project lacks `requireRunningPod`, so a version that no pod has run goes on; have an admin run \
+         `konfidence setup`"
+            .into()
+    })
 }
 
 /// Returns how the project differs from its files, for a user who is not about to apply them.

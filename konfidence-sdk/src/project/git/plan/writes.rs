@@ -5,7 +5,7 @@ use konfidence_types::{Conditions, condition};
 use kube::ResourceExt;
 
 use super::{AppWrites, SetupPlan, Writes};
-use crate::git::project::internal::{APPS_JOINED, FROM_FILE, PolicyChange};
+use crate::git::project::internal::{APPS_JOINED, FROM_FILE, GateChanges, PolicyChange};
 use crate::project::entry::Entry;
 use crate::project::git::{Patience, SetupHost};
 use crate::project::pushes::PushesError;
@@ -36,17 +36,27 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         match &plan.writes {
             Writes::Apps(writes) => Ok(Box::pin(self.entry(false).carry_out(plan, writes, host)).await?),
             Writes::Components(writes) => {
-                let closed = plan.close_confirmed().await;
-                Ok([closed, self.set_up_git(&writes.file, &writes.versions, &writes.objects, host).await?].concat())
+                let entry = self.entry(false);
+                let mut lines = plan.close_confirmed().await;
+                // A new Stage is given what git has by a promotion, which a soak would hold. Nothing else is on its way then.
+                if !writes.has_new_stage {
+                    entry.tighten_policies(&writes.gates, host).await?;
+                }
+                lines.extend(self.set_up_git(&writes.file, &writes.versions, &writes.objects, host).await?);
+                if writes.has_new_stage {
+                    entry.tighten_policies(&writes.gates, host).await?;
+                }
+                lines.extend(entry.finish_policies(&writes.gates, host).await?);
+                Ok(lines)
             }
         }
     }
 }
 
 impl SetupPlan {
-    /// Closes the pull requests of another installation if the admin has confirmed that, and returns a line about each.
+    /// Closes the pull requests of another installation if the admin has confirmed that, and otherwise holds them.
     async fn close_confirmed(&self) -> Vec<String> {
-        if self.may_close { self.predecessor.close_pull_requests(&*self.git).await } else { Vec::new() }
+        self.predecessor.stop_pull_requests(&*self.git, self.may_close).await
     }
 }
 
@@ -60,11 +70,7 @@ impl Entry<'_> {
         for object in &writes.common {
             host.apply(object).await?;
         }
-        for change in &writes.gates.policies {
-            self.write_policy(&change.name, change.before.as_ref(), &change.meanwhile).await?;
-        }
-        self.wait_for_policies(host).await?;
-
+        self.tighten_policies(&writes.gates, host).await?;
         let mut lines = plan.close_confirmed().await;
         for stage in &writes.removed {
             lines.extend(self.remove_with_pull_request(stage, &*plan.git, Some(&writes.secret)).await?);
@@ -74,13 +80,7 @@ impl Entry<'_> {
             lines.extend(self.close_pull_request(stage, &*plan.git, Some(&writes.secret)).await?);
         }
 
-        for PolicyChange { name, meanwhile, after, .. } in &writes.gates.policies {
-            match after {
-                Some(after) => self.write_policy(name, Some(meanwhile), after).await?,
-                None => _ = self.policies().lift(&Key::new(self.project, name), &host.author().await?.name).await?,
-            }
-        }
-        lines.extend(self.wait_for_policies(host).await?);
+        lines.extend(self.finish_policies(&writes.gates, host).await?);
         if let Some(namespace) = &writes.auto_join {
             host.apply(namespace).await?;
             lines.extend(self.wait_for_new_apps(host).await?);
@@ -100,6 +100,25 @@ impl Entry<'_> {
              `konfidence status`"
         ));
         Ok(lines)
+    }
+
+    /// Puts the new gates in force, and keeps the old ones.
+    async fn tighten_policies(&self, gates: &GateChanges, host: &impl SetupHost) -> Result<(), PushesError> {
+        for change in &gates.policies {
+            self.write_policy(&change.name, change.before.as_ref(), &change.meanwhile).await?;
+        }
+        self.wait_for_policies(host).await.map(drop)
+    }
+
+    /// Gives the policies what the file has, and returns the warnings about them.
+    async fn finish_policies(&self, gates: &GateChanges, host: &impl SetupHost) -> Result<Vec<String>, PushesError> {
+        for PolicyChange { name, meanwhile, after, .. } in &gates.policies {
+            match after {
+                Some(after) => self.write_policy(name, Some(meanwhile), after).await?,
+                None => _ = self.policies().lift(&Key::new(self.project, name), &host.author().await?.name).await?,
+            }
+        }
+        self.wait_for_policies(host).await
     }
 
     /// Gives a policy `spec`, unless it has another one than the admin was shown.

@@ -76,10 +76,12 @@ impl Fleet {
             controllers,
         };
         fleet.places().iter().for_each(|place| fleet.commit(place, "1-ok"));
+        // The default times have tests of their own.
+        let soak = if prod.contains("soak") { "" } else { "soak: 0s, " };
         let name = if shares { "all" } else { "{app}" };
         let file = format!(
 "{{project: shop, git: {{url: '{URL}'}}, apps: [{{fields: [{{file: '{{stage}}/{{app}}', path: tag}}], argocd: 'argocd/{name}'}}],
-            stages: {{dev: {{cluster: dev}}, staging: {{cluster: staging, approval: false}}, prod: {{cluster: [eu, us], {prod}}}}}}}");
+            stages: {{dev: {{cluster: dev}}, staging: {{cluster: staging, approval: false, soak: 0s, watch: 0s}}, prod: {{cluster: [eu, us], {soak}{prod}}}}}}}");
         let file = Apps::parse(&file).unwrap().unwrap();
         let expansion = file.expand(&block_on(file.read(&fleet.host.git, &Credentials::default())).unwrap()).unwrap();
         let data = CLUSTERS.iter().map(|(name, _)| (format!("cluster.{name}"), *name)).chain([("url".into(), URL)]);
@@ -209,7 +211,12 @@ impl Fleet {
     /// Approves the newest candidate, and returns whether that was accepted.
     fn approve(&self, place: &str) -> bool {
         let name = self.waiting(place).pop().and_then(|promotion| promotion.metadata.name.clone());
-        name.is_some_and(|name| block_on(self.project().approve(&name, &Request::by("anna"))).is_ok())
+        // The approver has read the review, and so has its code.
+        let request = |name: &str| {
+            let promotion = block_on(self.store.get(&Key::<VectorPromotion>::new("shop", name))).unwrap().unwrap();
+            Request::by("anna").reviewed_by_code(&promotion.spec.vector)
+        };
+        name.is_some_and(|name| block_on(self.project().approve(&name, &request(&name))).is_ok())
     }
 
     /// Rolls back, and returns the warnings.

@@ -52,7 +52,8 @@ fn v40_each_cell_says_what_runs_waits_or_has_failed() {
         notes[0].starts_with("search in dev: since commit ") && notes[0].contains("ImagePullBackOff"),
         "{notes:#?}"
     );
-    assert!(notes.len() == 2 && notes[1].contains("`konfidence retry web --to staging -n shop`"), "{notes:#?}");
+    assert!(notes.len() == 3 && notes[1].contains("`konfidence retry web --to staging -n shop`"), "{notes:#?}");
+    assert_eq!(notes[2], "web in dev: warning: this stage runs web 2-staging, which has failed in staging");
     let histories = block_on(fleet.store.list(&Query::<StageHistory>::all())).unwrap().items;
     assert!(histories.iter().any(|history| history.spec.releases[0].changes == "cart 2-ok → 3-ok"));
 
@@ -68,7 +69,11 @@ fn v41_v43_a_review_has_the_evidence_of_all_skipped_versions() {
     let mut fleet = Fleet::new(&["postgres", "web"], "", false);
     fleet.host.git.commit("main", "dev/postgres", "tag: 2-ok \nreplicas: 3");
     fleet.release("dev/web", "2-ok");
+    assert!(fleet.approve("staging/postgres"));
+    fleet.wait(80);
     fleet.host.git.commit("main", "dev/postgres", "tag: 3-ok \nreplicas: 3");
+    fleet.wait(80);
+    assert!(fleet.approve("staging/postgres"));
     fleet.wait(200);
     fleet.host.git.commit("main", "staging/postgres", "tag: 3-ok \nreplicas: 3");
     fleet.wait(30);
