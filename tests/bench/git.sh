@@ -29,7 +29,7 @@ project() {
     printf '%s\n' "project: $1" "registry: http://$registry/$1" "git: {url: '$host/team/$1.git'}" "components: {web: 'http://$registry/web'}" stages: >konfidence.yaml
     for stage in dev "${@:3}"; do
         echo 'tag: v0' | tee "$stage.yaml" >"script-$stage.yaml"
-        echo "  $stage: {from: dev, argocd: default/all, fields: [{component: web, file: $stage.yaml, path: tag}]}" | sed '/dev:/s/from: dev, //' >>konfidence.yaml
+        echo "  $stage: {from: dev, soak: 0s, argocd: default/all, fields: [{component: web, file: $stage.yaml, path: tag}]}" | sed '/dev:/s/from: dev, soak: 0s, //' >>konfidence.yaml
     done
     git add --all
     git commit -qm stages

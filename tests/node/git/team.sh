@@ -18,6 +18,7 @@ pull_request() { await "pulls/$1 is waiting to be merged" conditions prod; }
 merge() { await '' api POST "repos/team/$project/pulls/$1/merge" "{\"Do\": \"$2\"}"; }
 hotfix() { git pull -q --rebase; sed -i "s/newTag: [^ ]*/newTag: $1/" dev/kustomization.yaml; publish; }
 
+# shellcheck disable=SC2120 # Only some of the scripts pass options.
 setup() { konfidence setup --yes --allow-refresh --ca-file "$REGISTRY_CA" "$@"; }
 
 # Pushes an image that answers with each tag, and one that crashes.
