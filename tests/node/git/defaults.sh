@@ -35,7 +35,7 @@ cd "$(mktemp -d -p "$KONFIDENCE_NODE")"
     early) image 1.1.0 'serve 60' ;;
     good) image 1.1.0 'sleep 100'; image 1.1.1 '' ;;
     busy) for minor in {1..6}; do image "1.$minor.0" ''; done ;;
-    database) image 1.1.0 'httpd -p 8080 -h /; while [ -z "$DATABASE" ] || wget -qT 3 -O /dev/null "http://$DATABASE"; do sleep 2; done; exit 1' ;;
+    database) image 1.1.0 'httpd -p 8080 -h /; while [ -z "$DATABASE" ] || timeout 3 wget -q -O /dev/null "http://$DATABASE"; do sleep 2; done; exit 1' ;;
     esac
 }
 repository "$project"
@@ -63,7 +63,7 @@ for stage in "${stages[@]}"; do
 done
 for stage in "${stages[@]}"; do await '^1.0.0$' answer "$stage"; done
 konfidence init 'apps/{app}/{stage}/kustomization.yaml' --stages "$(IFS=,; echo "${stages[*]}")" --project "$project"
-[ "$case" != sibling ] || sed -i 's/^  us:.*/  us: {from: dev}/' konfidence.yaml
+[ "$case" != sibling ] || sed -i 's/^  "\?us"\?:.*/  us: {from: dev}/' konfidence.yaml
 [ "$case" != busy ] || sed -i 's/^  prod:.*/  prod: {approval: false}/' konfidence.yaml
 publish
 setup

@@ -55,7 +55,7 @@ fn run_for_one_write(domains: &str) {
     let (resolver, mut command) = (node.join("killed.resolv.conf"), Command::new("unshare"));
     fs::write(&resolver, "nameserver 10.99.0.1\nsearch cluster.local\noptions ndots:5\n").unwrap();
     command.args(["--mount", "sh", "-c", r#"mount --bind "$0" /etc/resolv.conf && exec "$@""#]).arg(resolver);
-    command.arg(env::current_exe().unwrap().parent().unwrap().with_file_name("konfidence-controllers"));
+    command.arg(crate::built_programs().join("konfidence-controllers"));
     command.args([
         &format!("--domains={domains}"),
         "--leader-elect=false",

@@ -164,6 +164,11 @@ scenarios! {
     the_time_and_cost_of_neighbours: ["neighbours::figures::measure"];
 }
 
+/// Returns the folder of the profile that has built this test, in which cargo puts the programs.
+fn built_programs() -> std::path::PathBuf {
+    env::current_exe().unwrap().ancestors().find(|folder| folder.join(".cargo-lock").exists()).unwrap().to_owned()
+}
+
 /// A test that no filter selects would never run, and a filter that selects nothing would hide a test that was renamed.
 #[test]
 fn every_test_of_a_module_is_in_a_scenario() {
@@ -190,7 +195,7 @@ fn on_a_node(filters: &[&str]) {
     }
     let node = Node::up(&folder, Lifetime::Supervised).unwrap();
     let this = env::current_exe().unwrap();
-    node.equip(this.ancestors().nth(2).unwrap(), &[]).unwrap();
+    node.equip(&built_programs(), &[]).unwrap();
     for filter in filters {
         let mut tests = node.command(&this);
         for word in filter.split(' ') {
