@@ -108,7 +108,7 @@ spec:
                       pattern: ^[^\x00-\x1f\x7f-\x9f]*$
                       type: string
                     onFailure:
-                      description: "Whether the rest of the group is still started after too many failed workflows. Absent: `Finish`."
+                      description: "Whether the rest of the group is still started after too many failed workflows. Absent: `Stop` if `maxFailures` is set, and otherwise `Finish`."
                       enum:
                       - Finish
                       - Stop

@@ -137,6 +137,20 @@ fn u88_only_the_approval_of_the_group_opens_its_gate() {
 }
 
 #[test]
+fn u88_a_canary_that_selects_nothing_makes_the_next_group_wait_for_an_approval() {
+    for (canary, started) in
+        [(json!({"successCriteria": "healthCheck"}), ""), (json!({"waitAfter": "1h"}), ""), (json!({}), "c1")]
+    {
+        let (shop, run) = rolling(json!([canary, {}, {}]), "c1");
+        shop.pass();
+        assert_eq!(shop.started(), started, "{canary}");
+        approve(&run, "c");
+        shop.pass();
+        assert_eq!(shop.started(), "c1");
+    }
+}
+
+#[test]
 fn u90_u110_the_gates_are_soak_then_approval_then_window() {
     let windows = [window("allow", "0 13 * * *", "1h")];
     let last = json!({"approval": "Before", "resourceUpgradeWindows": windows, "waitAfter": "9h"});

@@ -182,6 +182,23 @@ fn u104_stop_waits_only_for_what_is_in_flight() {
 }
 
 #[test]
+fn u104_a_group_with_a_tolerance_stops_beyond_it() {
+    for (mut group, started) in [
+        (json!({"maxFailures": 1}), "a1 a2"),
+        (json!({"maxFailures": 1, "onFailure": "Finish"}), "a1 a2 a3"),
+        (json!({}), "a1 a2 a3"),
+    ] {
+        group["maxConcurrent"] = 1.into();
+        let (shop, _) = rolling(json!([group]), "a1 a2 a3");
+        for oven in ["a1", "a2"] {
+            shop.oven(oven).fails();
+            shop.pass();
+        }
+        assert_eq!(shop.started(), started, "{group}");
+    }
+}
+
+#[test]
 fn u92_a_group_without_progress_is_reported_as_stalled() {
     let (shop, run) = rolling(json!([{"progressDeadline": "5m"}]), "a1 a2 a3 a4 a5 a6");
     assert_eq!((shop.pass_at("12:04:59"), run.condition("Stalled").as_str()), (Some(at("12:05")), ""));

@@ -62,7 +62,7 @@ pub struct RolloutGroup {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "share::<0>")]
     pub max_failures: Option<IntOrString>,
-    /// Whether the rest of the group is still started after too many failed workflows. Absent: `Finish`.
+    /// Whether the rest of the group is still started after too many failed workflows. Absent: `Stop` if `maxFailures` is set, and otherwise `Finish`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("enum" = ["Finish", "Stop"]))]
     pub on_failure: Option<String>,

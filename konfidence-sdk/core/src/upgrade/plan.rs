@@ -283,7 +283,8 @@ impl GroupRules {
             wait_after: invalid.duration(field("waitAfter"), spec.wait_after.as_ref()),
             progress_deadline: invalid.duration(field("progressDeadline"), spec.progress_deadline.as_ref()),
             needs_approval: invalid.is_first(field("approval"), spec.approval.as_ref(), &["Before"]),
-            stops_on_failure: invalid.is_first(field("onFailure"), spec.on_failure.as_ref(), &["Stop", "Finish"]),
+            stops_on_failure: invalid.is_first(field("onFailure"), spec.on_failure.as_ref(), &["Stop", "Finish"])
+                || spec.on_failure.is_none() && spec.max_failures.is_some(),
         }
     }
 

@@ -131,9 +131,10 @@ fn warnings(plan: &ValidPlan, view: &UpgradeView, snapshot: &Snapshot, left_out:
         Ok(None) => Some(format!("{} not found: a run would wait for it", revision_name(promise, to))),
         Err(unreadable) => Some(unreadable_message(unreadable)),
     };
-    let unmatched = left_out.empty_groups.iter().map(|group| {
-        format!("the selectors of group \"{group}\" match no binding of {promise}: a run would pass it at once")
-    });
+    let unmatched = left_out
+        .empty_groups
+        .iter()
+        .map(|group| format!("the selectors of group \"{group}\" match no binding of {promise}, so it proves nothing"));
     let is_empty = snapshot.groups.iter().all(|group| group.entries.is_empty());
     let unpinned = (is_empty && left_out.resources.contains_key(&Ignored::Floating))
         .then(|| format!("a run would upgrade nothing, and Kratix moves bindings that follow latest at once: {PIN}"));

@@ -111,16 +111,29 @@ impl Snapshot {
         hold_after_rollback(plan, fleet, &mut groups, &mut left_out);
         let bindings = || fleet.of_promise(plan.promise()).filter_map(Binding::readable);
         let unmatched = (0..groups.len()).filter(|index| !bindings().any(|it| plan.assigns(*index, it.labels())));
-        left_out.empty_groups = unmatched.map(|index| groups[index].name().to_owned()).collect();
+        for index in unmatched {
+            left_out.empty_groups.push(groups[index].name().to_owned());
+            ask_in_place_of_canary(&mut groups[index..]);
+        }
         let frozen = FrozenPlan {
             format: FORMAT,
             uid: plan.object.id().into(),
             generation: plan.object.metadata.generation.unwrap_or_default(),
             promise: plan.promise().into(),
             to: plan.to().into(),
-            groups: plan.object.spec.rollout_groups.clone(),
+            groups: groups.iter().map(|group| group.rules.spec.clone()).collect(),
         };
         (Self { plan: frozen, groups }, left_out)
+    }
+}
+
+/// Makes the next group with entries need an approval if the first of `groups`, which selects nothing, was meant to prove the
+/// version (U88). The approval is frozen with the plan.
+fn ask_in_place_of_canary(groups: &mut [Group]) {
+    let [empty, later @ ..] = groups else { return };
+    let is_canary = empty.entries.is_empty() && empty.rules.health_timeout.or(empty.rules.wait_after).is_some();
+    if let Some(next) = later.iter_mut().find(|group| is_canary && !group.entries.is_empty()) {
+        (next.rules.needs_approval, next.rules.spec.approval) = (true, Some("Before".into()));
     }
 }
 

@@ -99,8 +99,8 @@ impl UpgradeChecker {
             if run.state() == Some(RunState::Completed) {
                 require(pending(group) == 0 && !exceeds, "is completed with pending or failed resources")?;
             } else if exceeds && reason == Some("ResourceUpgradeFailed") {
-                let stops =
-                    frozen.on_failure.as_deref() == Some("Stop") && self.in_flight(life, snapshot, at, now).is_empty();
+                let stops = frozen.on_failure.as_ref().map_or(frozen.max_failures.is_some(), |it| it == "Stop")
+                    && self.in_flight(life, snapshot, at, now).is_empty();
                 require(pending(group) == 0 || stops, "fails before its group has finished")?;
             }
         }
