@@ -29,6 +29,7 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 rules:
 - {"apiGroups":[""],"resources":["namespaces"],"verbs":["get","list","watch","create","patch","delete"]}
+- {"apiGroups":[""],"resources":["persistentvolumeclaims"],"verbs":["list"]}
 - {"apiGroups":["konfidence.cloud"],"resources":["landscapes"],"verbs":["get","list","watch","patch"]}
 - {"apiGroups":["konfidence.cloud"],"resources":["landscapes/status"],"verbs":["patch"]}
 ---

@@ -13,7 +13,7 @@
 use std::any::TypeId;
 use std::sync::{Arc, LazyLock, OnceLock};
 
-use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, PersistentVolumeClaim, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::core::{ApiResource, ClusterResourceScope, CustomResourceExt, Resource};
 
@@ -50,7 +50,7 @@ fn promotion() -> Vec<Kind> {
 }
 
 fn landscape() -> Vec<Kind> {
-    vec![Kind::ours::<Landscape>(), Kind::foreign::<Namespace>()]
+    vec![Kind::ours::<Landscape>(), Kind::foreign::<Namespace>(), Kind::foreign::<PersistentVolumeClaim>()]
 }
 
 fn upgrade() -> Vec<Kind> {

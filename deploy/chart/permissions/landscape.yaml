@@ -14,6 +14,12 @@ rules:
   - patch
   - delete
 - apiGroups:
+  - ""
+  resources:
+  - persistentvolumeclaims
+  verbs:
+  - list
+- apiGroups:
   - konfidence.cloud
   resources:
   - landscapes

@@ -43,11 +43,11 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::{Event, NoEvents};
 use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, LANDSCAPES_BY_WANTED_NAMESPACE};
-use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
+use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, List, Patch};
 use konfidence_sdk_core::kernel::{
     CheckResult, Decision, Domain, Facts, KindUse, KindVisitor, NoEffect, Reader, Reconciler, Report, domain_store,
 };
@@ -74,7 +74,7 @@ pub use steps::LandscapeAction;
 
 domain_store! {
     /// The kinds that this domain reads and writes.
-    pub trait LandscapeStore: Landscape, Namespace
+    pub trait LandscapeStore: Landscape, Namespace, PersistentVolumeClaim
 }
 
 /// Configuration of this domain.
@@ -175,5 +175,8 @@ impl Domain for Landscapes {
         let namespace =
             KindUse::<_, Self>::watched(|read, namespace| Box::pin(affected::by_namespace(read, namespace)));
         kinds.kind::<Namespace>(namespace.verbs([Get, Create, Patch, Delete]));
+        let mut claims = KindUse::live().optional();
+        claims.verbs = [List].into();
+        kinds.kind::<PersistentVolumeClaim>(claims);
     }
 }

@@ -1,6 +1,6 @@
 //! A landscape store in which some kinds are mocked.
 
-use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
 use konfidence_types::Landscape;
 
 konfidence_sdk_core::overlay! {
@@ -8,5 +8,6 @@ konfidence_sdk_core::overlay! {
     LandscapeOverlay {
         landscapes: Landscape,
         namespaces: Namespace,
+        claims: PersistentVolumeClaim,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
 use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, LANDSCAPES_BY_WANTED_NAMESPACE};
 use konfidence_sdk_core::kernel::{Reader, Seen};
 use konfidence_sdk_core::naming::{managed_namespace, managed_namespace_stem, stem_of_managed_namespace};
@@ -51,6 +51,8 @@ pub struct LandscapeSnapshot {
     pub rivals: Vec<Rival>,
     /// The controllers' own namespace, which no landscape may take.
     pub own_namespace: Option<String>,
+    /// The names of the PVCs in that namespace, while the Landscape is being deleted.
+    pub claims: Vec<String>,
 }
 
 /// Another Landscape with a claim to the same namespace.
@@ -121,8 +123,9 @@ async fn load_dependencies(
     let project = project_of(read, &landscape.namespace().unwrap_or_default()).await?;
     let wanted = requested_namespace(&landscape, &project);
     let own_namespace = settings.own_namespace.clone();
-    let (namespace, disowned, rivals) = (None, None, Vec::new());
-    let mut snapshot = LandscapeSnapshot { landscape, project, wanted, namespace, disowned, rivals, own_namespace };
+    let (namespace, disowned, rivals, claims) = (None, None, Vec::new(), Vec::new());
+    let mut snapshot =
+        LandscapeSnapshot { landscape, project, wanted, namespace, disowned, rivals, own_namespace, claims };
     // The record is followed only to a namespace whose labels agree: others may write the status (R60).
     let recorded = snapshot.recorded_namespace().filter(|name| *name != snapshot.wanted).map(str::to_owned);
     if let Some(recorded) = recorded {
@@ -150,6 +153,13 @@ async fn load_dependencies(
             }
         }
         Some(Proof::Foreign(_)) => {}
+    }
+    if snapshot.is_deleting() && snapshot.namespace.as_ref().is_some_and(|it| it.metadata.deletion_timestamp.is_none())
+    {
+        let listed = read.optional().list(&Query::<PersistentVolumeClaim>::within(&snapshot.wanted)).await?;
+        let staying = listed.items.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
+        let unreadable = listed.unreadable.iter().map(|claim| claim.object.name.clone());
+        snapshot.claims = staying.map(|claim| claim.name_any()).chain(unreadable).collect();
     }
     Ok(snapshot)
 }

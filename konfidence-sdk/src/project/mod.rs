@@ -41,7 +41,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim};
 use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_types::delivery::{DeploymentTarget, VectorActivation};
 use konfidence_types::policy::{GateRecord, Job, StagePolicy};
@@ -67,7 +67,8 @@ domain_store! {
     /// `MemoryStore` and `KubeStore` both implement this trait.
     pub trait ReleaseStore:
         Namespace, Landscape, VectorTemplate, Stage, VectorPromotion, VectorPromotionConfig, StagePolicy, GateRecord,
-        VectorActivation, Job, ConfigMap, Strict<VectorTemplate>, DeploymentTarget
+        VectorActivation, Job, ConfigMap, Strict<VectorTemplate>, DeploymentTarget,
+        PersistentVolumeClaim
 }
 
 #[cfg(feature = "mock")]
@@ -90,6 +91,7 @@ konfidence_sdk_core::overlay! {
     /// ```
     ProjectOverlay {
         namespaces: Namespace,
+        claims: PersistentVolumeClaim,
         landscapes: Landscape,
         templates: VectorTemplate,
         stages: Stage,
@@ -116,6 +118,7 @@ pub trait ProjectStore:
     + ObjectStore<Landscape>
     + ObjectStore<Stage>
     + ObjectStore<VectorPromotionConfig>
+    + ObjectStore<PersistentVolumeClaim>
     + Clone
     + 'static
 {
@@ -127,6 +130,7 @@ impl<S> ProjectStore for S where
         + ObjectStore<Landscape>
         + ObjectStore<Stage>
         + ObjectStore<VectorPromotionConfig>
+        + ObjectStore<PersistentVolumeClaim>
         + Clone
         + 'static
 {

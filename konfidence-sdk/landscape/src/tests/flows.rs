@@ -196,6 +196,20 @@ async fn r63_a_namespace_created_before_a_crash_is_deleted_too() {
 }
 
 #[tokio::test]
+async fn r63_a_namespace_with_a_claim_outlasts_its_landscape() {
+    use konfidence_sdk_core::store::ObjectStore;
+    let mut fixture = ready().await;
+    let claim: k8s_openapi::api::core::v1::PersistentVolumeClaim =
+        serde_json::from_value(json!({"metadata": {"namespace": DERIVED, "name": "data"}})).unwrap();
+    fixture.server.create(&claim).await.unwrap();
+    fixture.delete(&eu()).await;
+    fixture.settle().await;
+    assert!(fixture.landscape(&eu()).await.is_none());
+    assert!(fixture.namespace(DERIVED).await.unwrap().metadata.deletion_timestamp.is_none());
+    assert!(format!("{:?}", fixture.events).contains("because it has the PVC data"));
+}
+
+#[tokio::test]
 async fn r63_a_recreated_landscape_waits_for_the_old_namespace() {
     let mut fixture = ready().await;
     let namespace = Key::<Namespace>::cluster(DERIVED);

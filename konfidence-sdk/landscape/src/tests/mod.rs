@@ -63,6 +63,7 @@ fn snapshot() -> LandscapeSnapshot {
         namespace: None,
         disowned: None,
         rivals: Vec::new(),
+        claims: Vec::new(),
         own_namespace: Some("konfidence-system".into()),
     }
 }
