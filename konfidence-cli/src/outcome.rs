@@ -6,7 +6,7 @@ use clap::{Args, ValueEnum};
 use futures::future::join_all;
 use konfidence_sdk::policy::{StageName, has_rollout};
 use konfidence_sdk::project::versions::internal::is_through_git;
-use konfidence_sdk::promotion::awaits_clearance;
+use konfidence_sdk::promotion::{awaits_clearance, awaits_source};
 use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
@@ -163,6 +163,12 @@ impl OutcomeArgs {
         message: String,
         remarks: &[String],
     ) -> Result<(), Failure> {
+        if awaits_source(promotion) {
+            let (name, project) = (promotion.name_any(), promotion.namespace().unwrap_or_default());
+            complain(format!(
+                "note: it starts once it has run in the stage before; `konfidence explain promotion/{name} -n {project}` says when"
+            ));
+        }
         let (name, stage) = (promotion.name_any(), StageName::target_of(promotion));
         wording::adopt(cluster).await;
         abort_in_source(cluster, promotion).await.iter().for_each(complain);

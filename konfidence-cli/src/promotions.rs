@@ -179,6 +179,10 @@ pub(crate) struct Retry {
     #[arg(long, value_name = "HASH", value_parser = name::text)]
     accept: Option<String>,
 
+    /// Why, for the history of the stage. Name a failed version here to release it anyway
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::reason)]
+    reason: Option<String>,
+
     #[command(flatten)]
     outcome: OutcomeArgs,
 }
@@ -188,7 +192,11 @@ impl Retry {
     async fn ended_promotion(&self, cluster: &Cluster) -> Result<Option<String>, Failure> {
         let Some(stage) = &self.app.to else { return Ok(None) };
         let query = Query::within(&cluster.namespace).by(PROMOTIONS_BY_TARGET, format!("{stage}/{}", self.name.name));
-        let last = cluster.store.list(&query).await?.items.into_iter().max_by_key(|promotion| promotion.spec.sequence);
+        // A superseded promotion is no longer shown, so the user cannot mean it.
+        let all = cluster.store.list(&query).await?.items.into_iter();
+        let last = all
+            .filter(|it| Phase::of_promotion(it) != Phase::Superseded)
+            .max_by_key(|promotion| promotion.spec.sequence);
         let has_failed = |phase: Phase| phase.is_terminal() && phase != Phase::Succeeded;
         Ok(last.filter(|last| has_failed(Phase::of_promotion(last))).map(|last| last.name_any()))
     }
@@ -208,7 +216,8 @@ impl Retry {
         if self.name.kind == Kind::Stages {
             return policy::retry(&cluster, &self.name, self.accept.as_deref(), &self.outcome).await;
         }
-        let retrying = cluster.decide("", async |project, request| project.retry(&self.name.name, &request).await);
+        let reason = self.reason.as_deref().unwrap_or_default();
+        let retrying = cluster.decide(reason, async |project, request| project.retry(&self.name.name, &request).await);
         let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name.name, failure).await);
         let (created, _) = retrying.or_else(hinted).await?;
         self.outcome.report(&cluster, &created, creation(&created)).await

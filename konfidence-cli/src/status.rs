@@ -346,7 +346,7 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, g
     let has = |reason| waits.iter().any(|wait| wait.reason == reason);
     if unready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str())
         && source.is_some_and(|stage| stage.vector.as_ref() == Some(vector))
-        && has("SourceNotActive")
+        && (has("VectorFailed") || has("SourceNotActive"))
     {
         return format!("has failed in {}, so it cannot come here ({own})", name(&flow.source));
     }

@@ -140,7 +140,12 @@ $(konfidence diff --to prod | tail -n 1) --wait | grep 'serves web v2'
 git pull -q; [ "$(cat prod/* | xargs)" = 'tag: v2 tag: v1 tag: v2' ]
 refuses 3 'failed for 1 of 3 apps: search' konfidence rollback cart search web --to prod -m slow --wait
 git pull -q; [ "$(sort -u prod/*)" = 'tag: v1' ]
-konfidence history --to prod"#;
+konfidence history --to prod
+sed -i s/v2/v3/ dev/web.yaml; git commit -qam next; git push -q
+until rejected=$(konfidence reject web --to prod --version v3 -m no -o name); do ((SECONDS < 600)); sleep 1; done
+konfidence rollback web --to dev -m slow --wait
+refuses 3 'releases web=v3' konfidence retry "${rejected##*/}"
+konfidence retry "${rejected##*/}" -m 'releases web=v3'"#;
 
 /// V90, V91
 #[test]
@@ -163,6 +168,7 @@ konfidence dev --listen 127.0.0.1:0 --console off --simulate-git --git-plain --g
 trap 'kill %1; cat ~/log' EXIT
 until grep -q ^ready ~/log; do kill -0 %1; sleep 0.1; done
 konfidence init '{stage}/{app}.yaml' --stages dev,prod_ring1 --project shop
+sed -i 's/^  prod-ring1: {/&soak: 0s/' konfidence.yaml; grep soak: konfidence.yaml
 konfidence setup --yes; [ -z "$(konfidence status |& grep note)" ]
 sed -i s/v1/v2/ dev/cart.yaml; git commit -qam release; git push -q
 until konfidence diff --to prod-ring1 -n shop | grep 'v1 → v2'; do ((SECONDS < 600)); sleep 1; done

@@ -54,6 +54,8 @@ vocabulary! {
         StageNotFound,
         /// `False`: the source, a template or a Stage, does not exist.
         SourceNotFound,
+        /// `False`: the source template asks for signatures, but nothing has verified its vector (A117).
+        SourceUnverified,
         /// `False`: an object that the decision needs cannot be read, and its content is not guessed.
         ObjectUnreadable,
         /// `False`: the API server refuses a write for good; it is tried again after a delay (P58).

@@ -17,6 +17,7 @@ use crate::failure::Failure;
 
 pub(super) const INTRODUCTION: &str = "\
 A bakery releases its software with Konfidence. This takes less than a minute, and changes nothing on your machine.
+To be that quick, it skips the two minutes for which a version has to run before it goes on.
 Real:      the controllers, and every command with its output. The API server and the registry run in this process.
 Simulated: the deployer (small web servers instead of pods), the Gateway, Prometheus, Argo CD and Kratix.";
 

@@ -138,7 +138,7 @@ impl Selection<'_> {
             let reported = approval.result.map_err(Failure::from).map(|endorsed| {
                 let again = if endorsed.changed { "" } else { " already, and a vote counts once" };
                 let mut remarks = policy::remarks(&endorsed);
-                remarks.extend(approval.waits.iter().map(|wait| format!("  it still waits: {wait}")));
+                remarks.extend(approval.waits.iter().map(|wait| format!("  not released yet: {wait}")));
                 let message = format!("{} for {} approved by {caller}{again}", approval.review.title, self.stage);
                 Reported { promotion: endorsed.promotion, message, remarks, hold: None }
             });

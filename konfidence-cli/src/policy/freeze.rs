@@ -137,13 +137,14 @@ impl Unfreeze {
     }
 }
 
-/// Returns a line about each version that has waited only for the gates of `target`.
+/// Returns a line about each version that waits for no person, but for the gates of `target` or for its source.
 fn behind_gates(table: &VersionTable, target: &PolicyTarget) -> Vec<String> {
     let mut lines = Vec::new();
     for row in &table.rows {
         let cells = table.stages.iter().zip(&row.cells).filter_map(|(stage, cell)| Some((stage, cell.as_ref()?)));
         for (stage, cell) in cells.filter(|(stage, cell)| target.covers(stage, &cell.stage_name)) {
-            let waiting = cell.next.iter().filter(|next| next.state == State::WaitsForGates);
+            let waiting =
+                cell.next.iter().filter(|next| matches!(next.state, State::WaitsForGates | State::WaitsForSource));
             lines.extend(waiting.map(|next| {
                 format!("{} {} now goes to {stage}, unless another gate holds it", row.name, next.version)
             }));

@@ -183,7 +183,9 @@ pub(crate) async fn retry(
     let (retried, by) = retrying.await?;
     wording::adopt(cluster).await;
     if before.metadata.resource_version == retried.metadata.resource_version && is_through_git(&retried) {
-        let message = format!("the version that {stage} has rolled back is promoted again; see `konfidence status`");
+        let message = format!(
+            "the version that {stage} has rolled back is promoted again, through the same gates as before; `konfidence status` shows what it waits for"
+        );
         return outcome.result.report(&*retried, message);
     }
     let begins = format!("the rollout of {} in {stage} begins again", retried.spec.vector);

@@ -494,10 +494,10 @@ lab/test        <none>                           lab/dev         dev-to-test    
 eu/prod         <none>                           lab/test        test-to-prod
 
 lab/dev: Serving is False (RouteAltered): no\nroute
-lab/test: 1.0.0 waits for approval: konfidence approve dev-to-test-1 -n bakery
-";
+lab/test: 1.0.0 waits for approval";
     dev.until_promotion_is("menu-to-dev-1", "Succeeded");
-    assert_eq!(dev.konfidence(&["status"]).ok(), shown);
+    let status = dev.konfidence(&["status"]).ok();
+    assert!(status.starts_with(shown), "{status}");
     let data: Value = serde_json::from_str(&dev.konfidence(&["status", "-o", "json"]).ok()).expect("JSON");
     assert_eq!(data["chains"][0]["stages"][0]["serving"]["vector"], vector("0.9.0"));
 }

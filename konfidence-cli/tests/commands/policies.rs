@@ -25,7 +25,7 @@ fn a_policy_with_an_unknown_server_is_invalid() {
 }
 
 #[test]
-fn the_approver_of_a_vector_that_was_aborted_upstream_is_warned() {
+fn the_approver_of_a_vector_that_was_aborted_upstream_has_to_name_it() {
     let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
     let dev = Dev::start(&["--simulate-deployer", "--simulate-gateway", "--apply", &format!("{examples}/routing")]);
     dev.kubectl(&["apply", "-f", &format!("{examples}/policies/rollout.yaml")]).ok();
@@ -33,8 +33,8 @@ fn the_approver_of_a_vector_that_was_aborted_upstream_is_warned() {
     dev.publish("1.0.0");
     eventually("it is aborted", || dev.konfidence(&["abort", "stage/dev", "-m", "No flour"]).code == Some(0));
     dev.until_promotion_is("dev-to-prod-1", "Waiting");
-    let warning = dev.konfidence(&["approve", "dev-to-prod-1"]).stderr;
-    assert!(warning.contains("has not passed its rollout in eu/dev") && warning.contains("No flour"), "{warning}");
+    dev.konfidence(&["approve", "dev-to-prod-1"]).fails(3, &["was aborted in eu/dev: No flour", "-m 'releases 1.0.0'"]);
+    dev.konfidence(&["approve", "dev-to-prod-1", "-m", "releases 1.0.0", "--wait"]).ok();
 }
 
 /// D104

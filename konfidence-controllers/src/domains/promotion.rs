@@ -43,7 +43,15 @@ fn controller(metrics: &Metrics, awaits_policies: bool) -> Controller<Promotions
 /// Runs `promotion-controller`.
 pub fn run_alone(arguments: Arguments, flags: Flags) -> BoxFuture<'static, ExitCode> {
     arguments.run_alone(const { (ENTRY.name, ENTRY.accepts_namespaces) }, move |process, started| {
-        process.with(controller(&started.metrics, flags.await_policies))
+        let promotions = Promotions::default();
+        process.with(started.metrics.instrument(promotions.clone()).beside(move |store, _| {
+            if flags.await_policies {
+                promotions.await_policies(store);
+            } else {
+                promotions.await_permitted_policies(store);
+            }
+            std::future::ready(())
+        }))
     })
 }
 

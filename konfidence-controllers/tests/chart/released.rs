@@ -65,11 +65,11 @@ async fn an_upgrade_and_new_domains_lose_nothing_and_start_nothing() {
     ]);
 
     // What waited continues when it is asked for, and nothing else does.
-    shell.run(&format!("kubectl create -f - <<< '{}'", documented_in("routing/guide.md", "kind: DeploymentTarget")));
-    shell.until("kubectl -n bakery-lab get kustomizations -o name | wc -l", "2").await;
     let promotions = Promotions::over(KubeStore::direct(cluster.client("admin+system:masters").await));
     promotions.approve(&Key::new("bakery", "test-to-prod-1"), "admin").await.unwrap();
     shell.until(deployments, &format!("{VECTOR} {VECTOR} {VECTOR}")).await;
+    shell.run(&format!("kubectl create -f - <<< '{}'", documented_in("routing/guide.md", "kind: DeploymentTarget")));
+    shell.until("kubectl -n bakery-lab get kustomizations -o name | wc -l", "2").await;
     let applied = r#"--subresource status --type merge -p '{"status": {"lastAppliedVersion": "v2.0.0"}}'"#;
     shell.run(&format!("kubectl -n factory patch resourcebinding line-1 {applied}"));
     shell

@@ -10,6 +10,7 @@ pub mod path;
 mod refusal;
 #[cfg(feature = "yaml")]
 pub mod respelling;
+pub mod stores;
 pub mod text;
 #[cfg(feature = "yaml")]
 pub mod yaml;

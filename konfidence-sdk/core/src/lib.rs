@@ -21,6 +21,8 @@ pub mod policy;
 pub mod promotion;
 #[cfg(feature = "registry")]
 pub mod registry;
+#[doc(hidden)]
+pub mod release;
 pub mod store;
 pub mod upgrade;
 

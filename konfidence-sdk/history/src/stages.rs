@@ -16,6 +16,7 @@ use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::internal::versions::{committed_changes, title};
 use konfidence_sdk_core::kernel::Seen;
+use konfidence_sdk_core::release::way_back::is_earlier;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
 use konfidence_types::delivery::ActiveVector;
 use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
@@ -285,8 +286,9 @@ impl StageFacts {
         if self.is_delivered() && before.served_at.is_none() && has_served {
             before.unknown_since = before.unknown_since.take().or(before.promoted_at.clone());
         }
-        // `promote` of the vector that the last one replaced is a rollback too.
-        release.rollback |= has_served && before.previous == release.vector && !before.rollback;
+        // `promote` of an earlier vector is a rollback too.
+        let served: Vec<_> = releases.iter().filter(|it| self.has_served(it)).map(|it| &*it.vector).collect();
+        release.rollback |= has_served && is_earlier(&served, &release.vector, &releases[0].vector);
         if is_next {
             // A vector that has served throughout replaces nothing.
             let replaced = releases.iter().find(|it| self.has_served(it)).filter(|it| it.vector != release.vector);

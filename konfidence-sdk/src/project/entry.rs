@@ -10,8 +10,8 @@ use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 use {
     crate::kernel::Edited,
     crate::policy::{Policies, StageName},
-    konfidence_sdk_core::internal::eligibility::consent::version_of,
     konfidence_sdk_core::internal::marks::{is_active, ledger::Ledger, rollbacks::ROLLBACK_STARTED},
+    konfidence_sdk_core::release::eligibility::consent::version_of,
     konfidence_types::Stage,
 };
 
@@ -265,7 +265,7 @@ impl<'a> Entry<'a> {
         let vector =
             if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
         let comment = request.comment_with_consent();
-        if self.is_through_git().await? {
+        if self.is_guarded(config).await? {
             let rehearsal = Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions();
             self.require_consent(&*rehearsal.promote(&key, &vector, request.asked()).await?, &comment).await?;
         }
@@ -274,7 +274,10 @@ impl<'a> Entry<'a> {
 
     async fn retry(self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
         let (key, comment) = (self.reviewed(promotion, request).await?, request.comment_with_consent());
-        if self.is_through_git().await? {
+        let config = self.store.get(&key).await?.map(|ended| ended.spec.vector_promotion_config_name.clone());
+        if let Some(config) = config
+            && self.is_guarded(&config).await?
+        {
             let rehearsal = Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions();
             self.require_consent(&*rehearsal.retry(&key, request.asked()).await?, &comment).await?;
         }

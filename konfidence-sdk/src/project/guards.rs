@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::eligibility::{FAILING, consent};
 use konfidence_sdk_core::internal::marks::holds::OFFER;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::is_rollback;
 use konfidence_sdk_core::internal::marks::{
-    GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_rolled_back, vector_history,
+    GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_active, is_rolled_back, vector_history,
 };
 use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
+use konfidence_sdk_core::release::deployed;
+use konfidence_sdk_core::release::eligibility::{FAILING, consent};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_TYPE, RECORD_TAGS};
-use konfidence_types::{Stage, StageReason, TargetRef, VectorPromotion, VectorTemplate, condition};
+use konfidence_types::{
+    Stage, StageReason, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate, condition,
+};
 use kube::ResourceExt;
 
 use super::ProjectError;
@@ -30,6 +33,8 @@ pub(super) struct Risk {
     /// What the comment has to name. Nothing: it is only a warning.
     pub(super) names: Vec<String>,
     pub(super) is_hotfix: bool,
+    /// Whether that name is the code of the review.
+    pub(super) needs_code: bool,
 }
 
 impl Risk {
@@ -45,7 +50,9 @@ impl Risk {
         let example = grave.iter().map(|risk| {
             format!("{} {}", if risk.is_hotfix { "replaces" } else { "releases" }, risk.names.join(" and "))
         });
-        let remedy = if grave.iter().all(|risk| risk.is_hotfix) {
+        let remedy = if grave.iter().any(|risk| risk.needs_code) {
+            "reject the promotion, or accept that by putting the code of its review into the comment"
+        } else if grave.iter().all(|risk| risk.is_hotfix) {
             "check that the new version includes the fix, and name the hotfix in the approval comment"
         } else {
             "reject the promotion, or accept the risk by naming each affected version in the approval comment"
@@ -103,6 +110,42 @@ impl Entry<'_> {
         Ok(())
     }
 
+    /// Returns whether a person's own promotion by `config` may need their consent.
+    pub(super) async fn is_guarded(&self, config: &str) -> Result<bool, StoreError> {
+        if self.is_through_git().await? {
+            return Ok(true);
+        }
+        let Ok(Some(config)) = self.store.get(&Key::<VectorPromotionConfig>::new(self.project, config)).await else {
+            return Ok(false);
+        };
+        let Some(landscape) = &config.spec.source.landscape else { return Ok(false) };
+        Ok(self.place(landscape, &config.spec.source.name).await?.stage.is_some_and(|it| deployed::is_deployed(&it)))
+    }
+
+    /// Returns what deployers have reported against the vector of `promotion` (R110).
+    async fn of_deployers(
+        &self,
+        promotion: &VectorPromotion,
+        source: &Place,
+        target: &Place,
+    ) -> Result<Vec<Risk>, StoreError> {
+        let (Some(source), Some(target)) = (&source.stage, &target.stage) else { return Ok(Vec::new()) };
+        if !deployed::is_deployed(source) || !deployed::concerns(promotion, target) {
+            return Ok(Vec::new());
+        }
+        let spec = &promotion.spec;
+        let others = deployed::linked_stages(&Reader::cached(&*self.store), self.project, &spec.target).await?;
+        let risk = |statement, names| Risk { statement, names, is_hotfix: false, needs_code: false };
+        let failures = deployed::failures(promotion, source, &others).into_iter();
+        let mut risks: Vec<_> =
+            failures.map(|it| risk(it.text, vec![consent::version_of(&spec.vector).into()])).collect();
+        if risks.is_empty() && source.spec.vector == spec.vector && !is_active(source) {
+            let statement = format!("this vector does not run in {} yet, and goes on only after it has", spec.source);
+            risks.push(risk(statement, Vec::new()));
+        }
+        Ok(risks)
+    }
+
     /// Returns what the approval of `promotion` could lose. A rollback is not held up.
     ///
     /// `has_code` says that the user has named it by the code of its review.
@@ -123,14 +166,22 @@ impl Entry<'_> {
             Some(landscape) => self.place(landscape, &spec.source.name).await?,
             None => Place::default(),
         };
-        let mut risks = Vec::from_iter(of_source(promotion, &source, target.git.is_some()));
+        let mut risks = self.of_deployers(promotion, &source, &target).await?;
+        if risks.is_empty() {
+            risks.extend(of_source(promotion, &source, target.git.is_some()));
+        }
         if target.stage.as_ref().is_some_and(|stage| is_rolled_back(stage, &spec.vector)) {
             let target_stage = format!("{}/{}", spec.target.landscape, spec.target.name);
             let statement = format!("{target_stage} has rolled this vector back before");
-            risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
+            risks.push(Risk { statement, names: Vec::new(), is_hotfix: false, needs_code: false });
         }
         let reasons = promotion.value(&OFFER).unwrap_or_default().approval_reasons.into_iter();
-        risks.extend(reasons.map(|statement| Risk { statement, names: Vec::new(), is_hotfix: false }));
+        risks.extend(reasons.map(|statement| Risk {
+            statement,
+            names: Vec::new(),
+            is_hotfix: false,
+            needs_code: false,
+        }));
         if let Some(deployment_target) = &target.git {
             require("git", cfg!(feature = "git"), &spec.target)?;
             #[cfg(feature = "git")]
@@ -144,7 +195,7 @@ impl Entry<'_> {
             let is_pushed = target.stage.as_deref().map_or_else(|| spec.vector.contains("/vector:"), has_application);
             require("push", CAN_PUSH || !is_pushed, &spec.target)?;
             #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
-            risks.extend(self.pushes().hotfix_at_stake(promotion).await?);
+            risks.extend(self.pushes().at_stake(promotion).await?);
         }
         Ok(risks)
     }
@@ -156,8 +207,7 @@ fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) 
     let source_stage = format!("{}/{}", promotion.spec.source.landscape.as_ref()?, stage.name_any());
     let version = consent::version_of(vector);
     let failure = Ledger::of(&**stage).entry(vector).and_then(|entry| entry.failure.clone());
-    let is_held_as_failing =
-        promotion.value(&OFFER).and_then(|offer| offer.shown).is_some_and(|it| it.contains(FAILING));
+    let held = promotion.value(&OFFER).filter(|offer| offer.has_shown(FAILING));
     let statement = if has_withdrawn(stage, vector) {
         format!("promotion {} would release {version}, which {source_stage} has rolled back", promotion.name_any())
     } else if let Some(failure) = failure.filter(|_| stage.spec.vector != *vector) {
@@ -171,11 +221,15 @@ fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) 
             Some(unknown) => {
                 format!("the health of this vector in {source_stage} is currently unknown: {}", unknown.message)
             }
-            None if is_held_as_failing => format!("this vector is currently failing in {source_stage}"),
-            None => return None,
+            None => held?.approval_reasons.join("; "),
         }
     };
-    Some(Risk { statement, names: Vec::from_iter(is_through_git.then(|| version.into())), is_hotfix: false })
+    Some(Risk {
+        statement,
+        names: Vec::from_iter(is_through_git.then(|| version.into())),
+        is_hotfix: false,
+        needs_code: false,
+    })
 }
 
 #[cfg(feature = "git")]
@@ -188,10 +242,10 @@ fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option
                 "promotion {name} replaces the hotfix {hotfix} in {stage} with a later version; make sure that the \
                  later version includes the fix"
             );
-            return Risk { statement, names: Vec::new(), is_hotfix: true };
+            return Risk { statement, names: Vec::new(), is_hotfix: true, needs_code: false };
         }
         let statement = format!("promotion {name} would take the hotfix {hotfix} out of {stage}");
-        Risk { statement, names: vec![hotfix], is_hotfix: true }
+        Risk { statement, names: vec![hotfix], is_hotfix: true, needs_code: false }
     };
     crate::git::project::replaced_hotfixes(target, source, &promotion.spec.vector).into_iter().map(risk).collect()
 }
@@ -232,7 +286,13 @@ impl Entry<'_> {
         ];
         for (statements, names, is_hotfix) in sorts {
             risks.retain(|risk| !statements.contains(&risk.statement));
-            risks.extend(statements.into_iter().map(|statement| Risk { statement, names: names.to_vec(), is_hotfix }));
+            let needs_code = !names.is_empty() && *names == code;
+            risks.extend(statements.into_iter().map(|statement| Risk {
+                statement,
+                names: names.to_vec(),
+                is_hotfix,
+                needs_code,
+            }));
         }
         Ok(())
     }

@@ -60,6 +60,16 @@ fn h2_h6_h7_aborts_and_rollbacks_are_failures_and_an_aborted_vector_never_served
 }
 
 #[test]
+fn h2_g30_a_promotion_of_an_earlier_vector_is_a_rollback_that_the_next_one_does_not_undo() {
+    let mut world = World::new();
+    for version in [1, 2, 3, 4, 2] {
+        world.publish("prod", version);
+    }
+    assert_eq!(outcomes(&releases(&mut world))[..2], ["Served", "RolledBack"]);
+    assert_eq!(world.roll_back_to(None).unwrap().promotion.spec.vector, vector(1));
+}
+
+#[test]
 fn h3_what_was_missed_is_filled_in_or_marked_as_a_gap() {
     let mut world = World::new();
     world.publish("prod", 1);

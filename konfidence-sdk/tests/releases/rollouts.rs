@@ -209,7 +209,7 @@ fn g47_a_vector_flows_on_only_after_its_rollout() {
     world.wait(HOUR);
     assert_ne!(world.get::<Stage>("test")["spec"]["vector"], vector(2));
     world.proceed().unwrap();
-    world.settle();
+    world.wait(121);
     assert_eq!(world.get::<Stage>("test")["spec"]["vector"], vector(2));
 }
 

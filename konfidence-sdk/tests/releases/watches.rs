@@ -19,6 +19,7 @@ fn watched(more: &str) -> World {
         "rollout: {{{more} watch: {{checks: [it], duration: 10m}}, checks: [{{name: it, http: {{server: gateway, path: /shop}}}}]}}"
     ));
     world.promote_onward();
+    world.wait(121);
     world.answer(answering(200));
     world.publish("prod", 2);
     world.wait(30);

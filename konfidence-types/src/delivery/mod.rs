@@ -110,6 +110,8 @@ pub mod condition_type {
     pub const CHECKING: &str = "Checking";
     /// Stage: the active vector cannot take requests while another one is on its way (R97).
     pub const ACTIVE_VECTOR_DOWN: &str = "ActiveVectorDown";
+    /// On a Stage that has had no active vector yet: its landscape has a deployer, so promotions from it wait for that (R110).
+    pub const HAS_DEPLOYER: &str = "HasDeployer";
     /// Stage: the deployer reports a failure with this reason, and has not given up (R99).
     pub const DEPLOYMENT_FAILING: &str = "DeploymentFailing";
     /// StageVersion: its vector became the Stage's active one.

@@ -85,6 +85,29 @@ pub struct ApplicationStatus {
     /// Errors and warnings.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<ApplicationCondition>,
+    /// The objects that the source no longer has, and that are still in the cluster. The others are not read.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "left_over")]
+    pub resources: Vec<ResourceStatus>,
+}
+
+/// An object of an Application.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct ResourceStatus {
+    /// Its kind.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// Whether the source no longer has it.
+    pub requires_pruning: bool,
+    /// Whether it is a hook.
+    pub hook: bool,
+}
+
+fn left_over<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<ResourceStatus>, D::Error> {
+    let all = Option::<Vec<ResourceStatus>>::deserialize(deserializer)?;
+    Ok(all.into_iter().flatten().filter(|it| it.requires_pruning && !it.hook).collect())
 }
 
 /// A comparison of the source with the cluster.

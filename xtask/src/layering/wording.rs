@@ -25,7 +25,7 @@ const EXCEPTIONS: [(&str, usize); 16] = [
     ("sdk/assembly/src/explain.rs", 1),
     // They read what 8397d8f stored.
     ("sdk/core/src/upgrade/migrate.rs", 2),
-    ("sdk/core/src/internal/eligibility/consent.rs", 1),
+    ("sdk/core/src/release/eligibility/consent.rs", 1),
     // They keep the stored text of a refusal that repeats. Another wording costs one write.
     ("sdk/landscape/src/decide.rs", 1),
     ("sdk/core/src/promotion/memory.rs", 1),

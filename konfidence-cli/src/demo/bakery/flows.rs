@@ -14,7 +14,9 @@ use konfidence_sdk::project::{Project, Request};
 use konfidence_sdk::promotion::{Asked, Promotions};
 use konfidence_sdk::registry::{Access, Artifact, Descriptor, Manifest, media_type, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate, condition, condition_type};
+use konfidence_types::{
+    SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate, annotation, condition, condition_type,
+};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -86,7 +88,11 @@ pub(crate) fn places(flows: &[Flow]) -> Vec<Value> {
         objects.push(object("Stage", &format!("{PROJECT}-{to}"), target, json!({})));
         let source = if from.is_empty() { SourceRef::template(source) } else { SourceRef::stage(from, source) };
         let spec = json!({"source": source, "target": TargetRef::stage(to, target), "requireApproval": needs_approval});
-        objects.push(object("VectorPromotionConfig", PROJECT, name, spec));
+        let mut flow = object("VectorPromotionConfig", PROJECT, name, spec);
+        if !from.is_empty() {
+            flow["metadata"]["annotations"] = json!({annotation::REQUIRE_SOURCE_ACTIVE: "0s"});
+        }
+        objects.push(flow);
     }
     objects
 }

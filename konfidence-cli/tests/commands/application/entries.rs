@@ -82,7 +82,7 @@ fn shop_in_git() -> Option<Work> {
         git add dev.yaml prod.yaml; git commit -qm begin; git push -qu origin main
         for image in web:1 web:2 cart:1 cart:2; do oras push --plain-http --annotation v=$image $R/$image; done
         konfidence init --registry http://$R --git dev=dev.yaml --git prod=prod.yaml
-        echo 'pushers: ci' >>konfidence.yaml; konfidence setup --yes
+        sed -i 's/^  prod:/&\n    soak: 0s/' konfidence.yaml; echo 'pushers: ci' >>konfidence.yaml; konfidence setup --yes
         kubectl -n shop get rolebinding konfidence-pusher -o yaml | grep 'name: ci'"#)
         .ok();
     Some(work)
@@ -206,7 +206,7 @@ fn by_api(work: &Work, call: Call) -> Answer {
     let reply = work
         .sh(&format!("curl -sS http://{}/konfidence/v1/projects/shop/{path} {headers} -d '{body}'", work.console))
         .ok();
-    assert_eq!(reply.contains("name the hotfix"), reply.contains("hotfix-at-stake"), "{reply}");
+    assert_eq!(reply.contains("-m 'replaces"), reply.contains("hotfix-at-stake"), "{reply}");
     reply.parse::<Value>().unwrap()["object"]["spec"]["vector"].as_str().map(str::to_owned).ok_or(reply)
 }
 
@@ -227,7 +227,11 @@ fn with_name(work: &Work, call: Call) -> Call {
     let name = work.sh(
         r#"kubectl -n shop get vectorpromotions -o 'jsonpath={.items[?(@.status.state=="Waiting")].metadata.name}'"#,
     );
-    Approve(name.ok().leak(), comment)
+    let name = name.ok();
+    // A new release of what dev has rolled back needs its own consent.
+    let vector = work.sh(&format!("kubectl -n shop get vectorpromotion {name} -o jsonpath={{.spec.vector}}")).ok();
+    let version = vector.rsplit(':').next().filter(|_| !comment.is_empty()).unwrap_or_default();
+    Approve(name.leak(), format!("{comment} {version}").leak().trim_end())
 }
 
 async fn agree(one: Work, other: Work, cases: &[(Call, Result<&str, &str>, &str)]) {

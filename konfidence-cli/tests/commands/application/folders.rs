@@ -245,6 +245,16 @@ fn d254_a_clouds_key_needs_no_secret_of_the_team() {
 }
 
 #[test]
+fn d121_a_stage_that_calls_the_database_of_another_is_not_pushed() {
+    let files = "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {ports: [{port: 5432}]}}\n---\n\
+        {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {url: 'postgres://db.shop-prod:5432'}}";
+    let Some(work) = Work::with(&[("app/a.yaml", files)]).map(Work::serving) else { return };
+    work.sh("init; kubectl apply -f setup.yaml").ok();
+    assert_refused(&work.sh("konfidence push"), &["in the stage dev, ConfigMap a calls db.shop-prod"]);
+    work.sh("sed -i s/db.shop-prod/db/ app/a.yaml; konfidence push").ok();
+}
+
+#[test]
 fn d255_a_fixed_value_beside_a_generated_one_is_named() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {username: shop, licence: a1b2, made: x{{ randAlpha 9 }} } }";
     let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", secret)]) else { return };

@@ -25,8 +25,17 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{Dev, Ended, PATIENT, folder, run};
+use crate::support::{Dev, Ended, folder, run};
 
+/// Like `PATIENT`, and has `kubectl apply -f setup.yaml` turn off the two minutes of each flow, which these tests are not about.
+const NO_WAIT: &str = r#"kubectl() {
+    case " $* " in
+    *" wait "*) command kubectl "$@" --timeout=10m ;;
+    " apply -f setup.yaml ") sed '/require-source-rollout:/{p; s/-rollout:.*/-active: 0s/}' setup.yaml | command kubectl apply -f - ;;
+    *) command kubectl "$@" ;;
+    esac
+}
+"#;
 const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/own-application");
 const CHART: (&str, &str) = ("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");
 const CONFIG: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: config}}";
@@ -78,7 +87,7 @@ impl Work {
         let mut shell = Command::new("sh");
         shell.args([
             "-ec",
-            &format!("{PATIENT}init() {{ konfidence init app --registry http://$R \"$@\"; }}\n{script}"),
+            &format!("{NO_WAIT}init() {{ konfidence init app --registry http://$R \"$@\"; }}\n{script}"),
         ]);
         shell.env_clear().env("HOME", &self.folder).env("SAMPLE", SAMPLE).env("R", format!("{host}/shop"));
         shell.env("GIT_CEILING_DIRECTORIES", env!("CARGO_TARGET_TMPDIR"));

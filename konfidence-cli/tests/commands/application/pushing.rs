@@ -45,7 +45,8 @@ fn the_same_input_is_the_same_vector_and_has_only_what_the_chart_uses() {
         ("app/dump.sql", ""),
     ];
     let Some(work) = Work::with(&files).map(Work::serving) else { return };
-    work.sh(&format!("init; {SET_UP}; konfidence push --version 1.0.0")).ok();
+    work.sh(&format!("init; {SET_UP}; echo 'plainSecrets: [db]' >>konfidence.yaml; konfidence push --version 1.0.0"))
+        .ok();
     let again = work.sh("touch -d 2020-01-01 app/used.txt; konfidence push --version 1.0.0").ok();
     assert_has(&again, &["the registry already has", "latest vector of project shop already"]);
     assert_refused(&work.sh("echo b >app/used.txt; konfidence push --version 1.0.0"), &["other content", "--version"]);
@@ -74,6 +75,8 @@ fn images_are_pinned_secrets_stay_hidden_and_a_rollback_of_a_store_warns() {
     assert_refused(&work.sh("konfidence push --image web=web:2"), &["no such image", "db:1"]);
 
     work.sh("for tag in 1 2; do oras push --plain-http --annotation v=$tag $R/db:$tag; done").ok();
+    assert_refused(&push(1), &["can read Secret db", "plainSecrets: [db]"]);
+    work.sh("echo 'plainSecrets: [db]' >>konfidence.yaml").ok();
     assert_has(&push(1).stderr, &["whoever can read the registry can read Secret db"]);
     work.sh("konfidence approve to-prod-1 -n shop --as anna --wait").ok();
     work.write("app/b.yaml", &secret("spelt"));

@@ -53,9 +53,10 @@ fn a_vector_that_has_failed_is_not_offered_to_the_next_stage() {
 }
 
 #[test]
-fn an_approver_is_warned_of_a_vector_that_is_down_in_its_source() {
+fn r110_a_vector_that_goes_down_in_its_source_is_held_although_it_is_approved() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
     work.sh(&format!("init; {SET_UP}; {PUSH} 1.0.0 --wait")).ok();
+    work.sh("konfidence freeze stage/prod -m night -n shop; konfidence approve to-prod-1 -n shop --as anna").ok();
     let id = work.sh("kubectl -n shop-dev get stage dev -o jsonpath={.status.active.vectorDeployment}").ok();
     let slice = format!(
         "{{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, metadata: {{name: web, labels: \
@@ -65,8 +66,13 @@ fn an_approver_is_warned_of_a_vector_that_is_down_in_its_source() {
     work.write("slice.yaml", &format!("---\n{slice}"));
     work.sh("kubectl -n shop-dev apply -f slice.yaml").ok();
 
-    eventually("status warns", || work.sh(STATUS).ok().contains("1.0.0 is down in dev/dev now, and waits for"));
-    assert_has(&work.sh("konfidence approve to-prod-1 -n shop --as anna 2>&1").ok(), &["is down in dev/dev now"]);
+    eventually("it is held", || work.sh(STATUS).ok().contains("is held, because this vector is down in dev/dev"));
+    work.sh("konfidence unfreeze stage/prod -n shop").ok();
+    let promote = "konfidence promote to-prod 1.0.0 -n shop --as anna";
+    work.sh(promote).fails(3, &["is down in dev/dev", "-m 'releases 1.0.0'"]);
+    assert_eq!(work.sh("kubectl -n shop-prod get stage prod -o jsonpath={.spec.vector}").ok(), "");
+    work.sh(&format!("{promote} -m 'releases 1.0.0'; konfidence approve to-prod-2 -n shop --as anna -m 1.0.0 --wait"))
+        .ok();
 }
 
 #[test]

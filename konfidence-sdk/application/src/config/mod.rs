@@ -80,6 +80,9 @@ pub struct Config {
     /// The rules of the impact that stop no release, by the object as `KIND NAME`. Their findings are shown as waived.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub waivers: BTreeMap<String, Vec<Rule>>,
+    /// The names of the Secrets that may reach the registry unencrypted. A push with any other is refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    pub plain_secrets: Vec<String>,
     /// Objects that migrations or new pods need, as `KIND NAME`. One that does not exist is created before them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
     pub needed_early: Vec<String>,

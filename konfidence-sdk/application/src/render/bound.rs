@@ -39,6 +39,53 @@ pub(super) fn warn(config: &Config, stage: &mut RenderedStage) {
     stage.warnings.extend(warnings);
 }
 
+/// Refuses a stage that has a Service, and calls the one of that name in another stage's namespace, as with `db.live`.
+pub(crate) fn refuse_crossed_calls(config: &Config, stages: &[RenderedStage]) -> Result<(), String> {
+    for stage in stages {
+        let services: BTreeSet<_> = stage
+            .objects
+            .iter()
+            .filter(|it| it.is(Kind::Service) && it.json()["spec"]["type"] != "ExternalName")
+            .map(Object::name)
+            .collect();
+        for (name, entry) in &config.stages {
+            let other = config.namespace(name, entry);
+            for object in stage.objects.iter().filter(|_| other != stage.namespace()) {
+                let mut called = None;
+                visit(object, &mut |field, text| {
+                    let is_own = |host: &&str| {
+                        host.split('.')
+                            .take_while(|label| *label != other)
+                            .last()
+                            .is_some_and(|it| services.contains(it))
+                    };
+                    called = called
+                        .take()
+                        .or_else(|| host_in(text, field, &other, &services).filter(is_own).map(str::to_owned));
+                });
+                if let Some(host) = called {
+                    return Err(format!(
+                        "in the stage {}, {} calls {host}, which is the Service of the stage {name}, and not its own: drop the \
+                         namespace from that name, or give the stage files or values of its own",
+                        stage.name,
+                        object.title()
+                    ));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Calls `look` with each field and text of `object` that may be an address.
+fn visit(object: &Object, look: &mut impl FnMut(&str, &str)) {
+    for (key, text) in object.entries() {
+        look(key, &text);
+    }
+    visit_texts(&object.json()["spec"], "", &mut |field, text| look(field, text));
+    visit_texts(&object.json()["metadata"]["annotations"], "", &mut |field, text| look(field, text));
+}
+
 fn is_sealed_for_namespace(object: &Object) -> bool {
     object.kind_name() == "SealedSecret" && object.annotation("sealedsecrets.bitnami.com/cluster-wide") != Some("true")
 }
@@ -65,11 +112,7 @@ fn tie_by_text(object: &Object, namespace: &str, services: &BTreeSet<&str>) -> O
             tie = call.or_else(|| names(text, field, namespace).then(|| format!("names it in {field}")));
         }
     };
-    for (key, text) in object.entries() {
-        look(key, &text);
-    }
-    visit_texts(&object.json()["spec"], "", &mut look);
-    visit_texts(&object.json()["metadata"]["annotations"], "", &mut look);
+    visit(object, &mut look);
     tie
 }
 

@@ -28,6 +28,7 @@ mod placeholders;
 mod secrets;
 mod waivers;
 
+pub(crate) use self::bound::refuse_crossed_calls;
 pub(crate) use self::changes::name_jobs_by_content;
 pub use self::checks::{check_stages, warnings};
 pub(crate) use self::databases::looks_like_database;
@@ -35,7 +36,7 @@ pub(crate) use self::hosts::hosts_of;
 pub use self::hosts::shared_hosts;
 pub(crate) use self::outside::fingerprint;
 pub use self::placeholders::CLOUD_KEYS;
-pub(crate) use self::secrets::is_secret_file;
+pub(crate) use self::secrets::{is_secret_file, refuse_plain};
 use crate::config::Config;
 use crate::object::ApplicationError;
 use crate::object::{GENERATED, Kind, Object, Property};

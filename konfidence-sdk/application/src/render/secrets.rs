@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use konfidence_sdk_core::internal::first_of;
 
+use crate::config::Config;
 use crate::object::json::{leaves, path_of, visit_texts};
 use crate::object::{Kind, Object, guess};
 use crate::stage::RenderedStage;
@@ -12,7 +13,33 @@ use crate::stage::RenderedStage;
 const MAX_NAMED: usize = 30;
 
 pub(super) fn warning(stages: &[RenderedStage]) -> Option<String> {
-    let exposed: BTreeSet<_> = stages.iter().flat_map(secrets_in_files).collect();
+    describe(stages, &stages.iter().flat_map(secrets_in_files).map(|it| it.name).collect())
+}
+
+/// Refuses a Secret whose content stands in the files, unless `config` names it. What only looks secret is left to the warning.
+pub(crate) fn refuse_plain(config: &Config, stages: &[RenderedStage]) -> Result<(), String> {
+    let all = stages.iter().flat_map(secrets_in_files).filter_map(|it| Some((it.secret?, it.name)));
+    let (secrets, exposed): (BTreeSet<_>, BTreeSet<_>) =
+        all.filter(|(secret, _)| !config.plain_secrets.contains(secret)).unzip();
+    let Some(text) = describe(stages, &exposed) else { return Ok(()) };
+    let names = Vec::from_iter(secrets).join(", ");
+    Err(format!("{text}; if that content is not secret, add `plainSecrets: [{names}]` to konfidence.yaml"))
+}
+
+/// Something secret in the files.
+struct Exposed {
+    name: String,
+    /// The name of the Secret that has it.
+    secret: Option<String>,
+}
+
+impl Exposed {
+    fn new(name: String, object: Option<&Object>) -> Self {
+        Self { name, secret: object.filter(|it| it.is(Kind::Secret)).map(|it| it.name().into()) }
+    }
+}
+
+fn describe(stages: &[RenderedStage], exposed: &BTreeSet<String>) -> Option<String> {
     let remedy = match stages.iter().find(|stage| stage.is_chart()) {
         Some(chart) if !chart.secret_files.is_empty() => {
             "to keep a value out, name its path in the stage's `secrets`, and name a file in .helmignore"
@@ -20,19 +47,20 @@ pub(super) fn warning(stages: &[RenderedStage]) -> Option<String> {
         Some(_) => "to keep a value out, name its path in the stage's `secrets`",
         None => "to keep a Secret out, create it in the stage's namespace instead, or encrypt it with SOPS",
     };
-    let named = first_of(&exposed, MAX_NAMED, ", ");
+    let named = first_of(exposed, MAX_NAMED, ", ");
     (!exposed.is_empty())
         .then(|| format!("whoever can read the registry can read {named}, as they stand in the files: {remedy}"))
 }
 
 /// Names the Secrets, values, variables and files whose secret content stands in the files.
-fn secrets_in_files(stage: &RenderedStage) -> Vec<String> {
+fn secrets_in_files(stage: &RenderedStage) -> Vec<Exposed> {
     let references = references(stage);
     let is_secret = |key: &str, text: &str| {
         let is_named = guess::may_be_secret(text) && !references.contains(text) && guess::is_key_of_secret(key);
         is_named || guess::has_credentials(text)
     };
-    let mut exposed: Vec<_> = stage.secret_files.iter().map(|path| format!("the chart's file {path}")).collect();
+    let mut exposed: Vec<_> =
+        stage.secret_files.iter().map(|path| Exposed::new(format!("the chart's file {path}"), None)).collect();
     let mut named_texts = BTreeSet::new();
     for (keys, value) in stage.plan.chart.iter().flat_map(|chart| leaves(&chart.values)) {
         let last = keys.last().copied().unwrap_or_default();
@@ -40,7 +68,7 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<String> {
         visit_texts(value, last, &mut |key, text| {
             if !is_reference && is_secret(key, text) {
                 let within = if key == last { String::new() } else { format!(" ({key})") };
-                exposed.push(format!("the value {}{within}", path_of(&keys)));
+                exposed.push(Exposed::new(format!("the value {}{within}", path_of(&keys)), None));
                 named_texts.insert(text);
             }
         });
@@ -50,7 +78,7 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<String> {
         |object: &Object| object.entries().iter().any(|(_, text)| text.contains(super::placeholders::ENCRYPTED));
     for object in stage.objects.iter().filter(|object| !object.is_encrypted() && !has_cipher(object)) {
         if object.is(Kind::Secret) && !object.varies() && object.has_data() {
-            exposed.push(object.title());
+            exposed.push(Exposed::new(object.title(), Some(object)));
             continue;
         }
         // A fixed entry beside a generated one is secret, unless it is such as the name of a user (D255).
@@ -60,12 +88,12 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<String> {
         };
         let entries = object.entries().into_iter();
         for (key, _) in entries.filter(|(key, text)| is_news(key, text) || is_fixed_secret(key, text)) {
-            exposed.push(format!("the key {key} of {}", object.title()));
+            exposed.push(Exposed::new(format!("the key {key} of {}", object.title()), Some(object)));
         }
         exposed.extend(
             variables(object)
                 .filter(|(name, text)| is_news(name, text))
-                .map(|(name, _)| format!("the variable {name}")),
+                .map(|(name, _)| Exposed::new(format!("the variable {name}"), None)),
         );
     }
     exposed

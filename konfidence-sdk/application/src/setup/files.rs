@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use konfidence_sdk_core::internal::marks::REQUIRE_SOURCE_ROLLOUT;
 use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, CLUSTER_OBJECTS, HOSTS};
 use konfidence_types::delivery::{AGENT_CONNECTION, APPLICATION_TYPE};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
@@ -390,10 +391,8 @@ impl SetupFile<'_> {
             let source = stage.follows().map_or(template, end);
             let mut flow = json!({"spec": {"source": source, "target": end(name), "requireApproval": config.needs_approval(name)}});
             if stage.follows().is_some() {
-                self.comment(
-                    "A vector goes on only once the stage before has served it. A longer time here is a soak.",
-                );
-                flow["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
+                self.comment("A vector goes on once the stage before has served it for two minutes. The annotation require-source-active sets another time.");
+                flow["metadata"]["annotations"][REQUIRE_SOURCE_ROLLOUT.name()] = "true".into();
             }
             self.add("VectorPromotionConfig", project, &format!("to-{name}"), flow);
         }

@@ -18,7 +18,7 @@ use super::source::SOURCE_FILE;
 use crate::config::{Config, FILE};
 use crate::format::{self, Application, MAX_BYTES, MAX_LAYER_BYTES, MAX_PLAN_BYTES};
 use crate::object::ApplicationError;
-use crate::render::{check_stages, shared_hosts};
+use crate::render::{check_stages, refuse_crossed_calls, refuse_plain, shared_hosts};
 use crate::split;
 use crate::stage::RenderedStage;
 
@@ -56,7 +56,7 @@ impl Pinned {
     /// Packs the charts, the application and its vector. The `version` is by default a hash of the content.
     ///
     /// # Errors
-    /// If [`Config::check`] or [`check_stages`] fails, two stages have [one host](shared_hosts), the version is no tag, or the application is too large.
+    /// If [`Config::check`] or [`check_stages`] fails, two stages have [one host](shared_hosts), a Secret is not encrypted, the version is no tag, or the application is too large.
     pub fn pack(&self, config: &Config, version: Option<&str>) -> Result<Artifacts, ApplicationError> {
         config.check()?;
         let mut components = self.images.clone();
@@ -66,6 +66,10 @@ impl Pinned {
         } else if !config.lacks_stages {
             check_stages(config, &self.stages)?;
             shared_hosts(&self.stages).pop().map_or(Ok(()), Err)?;
+        }
+        if self.inherited.is_none() {
+            refuse_plain(config, &self.stages)?;
+            refuse_crossed_calls(config, &self.stages)?;
         }
         let mut charts = Vec::<Upload>::new();
         for stage in &self.stages {

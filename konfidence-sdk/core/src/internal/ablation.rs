@@ -169,6 +169,8 @@ mod enabled {
         PausesCount,
         /// K46 of pipelines: an entry that ended as degraded qualifies.
         DegradedQualifies,
+        /// K46, R110: a version goes on although it fails where it came from.
+        IgnoresFailedSource,
         /// K26 of pipelines: the owner of a Preparation is not checked.
         AnyPreparationIsOwn,
         /// K48 of pipelines: deployment records are not read.

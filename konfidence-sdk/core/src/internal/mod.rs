@@ -12,7 +12,6 @@ pub mod calendar;
 #[cfg(feature = "registry")]
 pub mod deployers;
 pub mod durations;
-pub mod eligibility;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
 mod ids;
@@ -27,7 +26,6 @@ pub mod simulated;
 pub mod stages;
 pub mod vector_version;
 pub mod versions;
-pub mod way_back;
 pub mod workloads;
 
 use jiff::SignedDuration;
@@ -36,7 +34,7 @@ pub use ids::{VECTOR_ID_HASH, split_vector_id, vector_id};
 pub use konfidence_sdk_base::path;
 #[cfg(feature = "registry")]
 pub use konfidence_sdk_base::{document, respelling};
-pub use konfidence_sdk_base::{first_of, list};
+pub use konfidence_sdk_base::{first_of, list, stores};
 pub use private::*;
 
 pub use crate::kernel::explain::dry_run;

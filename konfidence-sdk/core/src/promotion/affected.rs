@@ -20,6 +20,7 @@ use crate::internal::marks::{GUARDED, Marked, REQUIRE_SOURCE_ROLLOUT};
 use crate::internal::stages::trim_template;
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{Changed, KindUse, KindVisitor, Reader, keys};
+use crate::release::deployed::is_failing;
 use crate::store::{Index, Key, Listed, Object, Query, StoreError, narrowed};
 
 type Read<'a> = Reader<'a, dyn PromotionStore>;
@@ -79,7 +80,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
             .verbs([Create, Patch, Delete])
             .writing_status(),
     );
-    let stage = KindUse::<Stage, _>::watched(|read, stage| Box::pin(by_stage(read, &stage.key))).verbs([Get, Patch]);
+    let stage = KindUse::<Stage, _>::watched(|read, stage| Box::pin(by_stage(read, stage))).verbs([Get, Patch]);
     // Another controller updates a Stage's status frequently, so such a change ends no back-off. Only the source gate
     // reads it, for which a status that does not parse may look absent: the gate stays closed (R70).
     let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]).packed();
@@ -164,14 +165,18 @@ async fn by_namespace(read: &Read<'_>, namespace: &Changed<Namespace>) -> Result
 
 /// Returns the configs that have `stage` as source or target, themselves or through a promotion. The Landscape that
 /// manages its namespace leads back to the project.
-async fn by_stage(read: &Read<'_>, stage: &Key<Stage>) -> Result<Keys, StoreError> {
-    let (namespace, name) = (stage.namespace(), stage.name());
+async fn by_stage(read: &Read<'_>, stage: &Changed<Stage>) -> Result<Keys, StoreError> {
+    let (namespace, name) = (stage.key.namespace(), stage.key.name());
     let mut keys =
         promotions(read, Query::all().by(PROMOTIONS_BY_PROMOTED_STAGE, format!("{namespace}/{name}"))).await?;
     let managing: Listed<Landscape> = read.list(&Query::all().by(LANDSCAPES_BY_NAMESPACE, namespace)).await?;
     for landscape in managing.items {
         let project = landscape.namespace().unwrap_or_default();
         let reference = format!("{}/{name}", landscape.name_any());
+        if stage.readable().is_some_and(|stage| is_failing(stage)) {
+            // R110
+            keys.extend(configs(read, Query::within(&project)).await?);
+        }
         for index in stage_indexes() {
             keys.extend(configs(read, Query::within(&project).by(index, &reference)).await?);
         }

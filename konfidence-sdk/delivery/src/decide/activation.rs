@@ -180,6 +180,7 @@ impl<'a> Rules<'a> {
 
         record.kept = same.map_or_else(|| self.to_keep(), |same| same.kept.clone());
         let mut notes = self.stage_notes();
+        notes.remove(konfidence_types::delivery::condition_type::HAS_DEPLOYER);
         notes.set(konfidence_types::condition_type::READY, true, StageReason::Active, super::report::active(&record));
         self.note_serving(&mut notes, Some(&record));
         self.note_stall(&mut notes);

@@ -5,6 +5,7 @@ use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
+use konfidence_types::delivery::condition_type::HAS_DEPLOYER;
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, GATEWAY_PENDING, OVERDUE};
 use konfidence_types::delivery::{
@@ -72,6 +73,7 @@ impl Rules<'_> {
                 self.draft.has_come(end);
             }
         }
+        self.note_deployer(&mut notes);
         self.note_stall(&mut notes);
         let generation = self.view.stage.metadata.generation;
         let is_shown = self.view.status().is_some_and(|it| {
@@ -86,6 +88,22 @@ impl Rules<'_> {
                 status.observed_generation = generation;
             });
             self.draft.propose([], steps::write(Action::ReportStage, write).with_events(notes.events));
+        }
+    }
+
+    /// Tells promotion that the first vector is going to be deployed. An application and a Stage in git show that themselves.
+    fn note_deployer(&self, notes: &mut Notes) {
+        let targets = &self.view.targets;
+        let is_expected = !targets.items.is_empty() || self.deployer_report().is_some();
+        if self.record.is_none() && is_expected && !self.has_application() && git_target(targets).is_none() {
+            notes.set(
+                HAS_DEPLOYER,
+                true,
+                ServingReason::NeverActivated,
+                "promotions from this Stage wait until a vector runs",
+            );
+        } else {
+            notes.remove(HAS_DEPLOYER);
         }
     }
 

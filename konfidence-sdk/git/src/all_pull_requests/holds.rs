@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{Candidate, Objection, Origin, Purpose, Wait, of_versions};
 use konfidence_sdk_core::internal::marks::failures::FailedVersion;
 use konfidence_sdk_core::internal::marks::rollbacks::in_git;
 use konfidence_sdk_core::internal::marks::vector_history;
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::proposed::ProposedChange;
 use konfidence_sdk_core::internal::versions::Change;
-use konfidence_sdk_core::internal::way_back::way_back;
+use konfidence_sdk_core::release::eligibility::{Candidate, Objection, Origin, Purpose, Wait, of_versions};
+use konfidence_sdk_core::release::way_back::way_back;
 
 use super::load::{Case, has_all};
 use crate::candidates::dangers;

@@ -83,13 +83,13 @@ fn v70_v72_the_list_has_what_came_with_the_new_versions() {
         (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 2}"), (PROD, "{tag: v2, a: 9, b: 1}")], ""),
         (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 3}"), (PROD, "{tag: v2, a: 9, b: 2}")], "b 2 → 3"),
         (&[WITH_B, (DEV, "{tag: v3, a: 1, b: 2}"), (PROD, "{tag: v1-fix, a: 9, b: 1}")], "b 1 → 2"),
-        (&[(DEV, "{tag: v2, a: 1, b: 1, log: {level: 5}, login: x, env: [{name: DEBUG, value: 1}]}")], "login added x"),
+        (&[(DEV, "{tag: v2, a: 1, b: 1, log: {level: 5}, login: x, env: [{name: DEBUG, value: 1}]}")], "login added"),
         (
             &[
                 (DEV, "{tag: v1, env: [{name: A, value: 1}]}"),
                 (DEV, "{tag: v2, env: [{name: Q, value: q}, {name: A, value: 1}]}"),
             ],
-            "env[name=Q].value added q",
+            "env[name=Q].value added",
         ),
         (
             &[NEW, ("cart/dev/job.yaml", "a: 1"), ("cart/values.yaml", "a: 1"), ("cart/values-dev-eu.yaml", "a: 1")],
@@ -103,7 +103,7 @@ fn v70_v72_the_list_has_what_came_with_the_new_versions() {
         (&[("cart/dev/a.yaml", "z: 1"), NEW, ("cart/dev/a.yaml", "z: [")], "file cart/dev/a.yaml changed"),
         (&[(DEV, "{tag: v2, a: 1, b: 1, dir: {}, from: [{}], to: []}")], "dir added {}; from[0] added {}; to added []"),
         (&[(DEV, "{tag: v1, limits: {}}"), (DEV, "{tag: v2, limits: {cpu: 1}}")], "limits.cpu added 1"),
-        (&[(DEV, "{tag: v2, a: 1, b: 1, m: [{name: v, at: x}, {name: v, at: y}]}")], "m[name=v].at added x, y"),
+        (&[(DEV, "{tag: v2, a: 1, b: 1, m: [{name: v, at: 1}, {name: v, at: 2}]}")], "m[name=v].at added"),
         (
             &[
                 (DEV, "{tag: v2, a: 1, b: 1, env: [{name: Q, value: q}]}"),
@@ -137,7 +137,7 @@ fn v70_keys_for_which_the_source_held_the_version_are_listed_for_the_next_stage(
         (DEV, "{tag: v1, released: 1, queue: q}"),
         (DEV, "{tag: v2, released: 1, queue: q}"),
     ];
-    assert_eq!(replay(sides, &commits).1, "queue added q");
+    assert_eq!(replay(sides, &commits).1, "queue added");
 }
 
 #[test]
@@ -237,37 +237,37 @@ fn v80_only_a_repository_that_the_source_has_left_counts() {
 
 #[test]
 fn v71_no_value_is_stored_and_no_credential_is_shown() {
-    for (file, text, is_shown) in [
-        ("a.yaml", "queue: hunter2", true),
-        ("a.yaml", "args: [--queue=hunter2]", true),
-        ("a.yaml", "image: hunter2:v1@sha256:0123456789abcdef0123456789abcdef", true),
-        ("a.yaml", "extraObjects: [{kind: Secret, metadata: {name: a}, stringData: {a: hunter2}}]", false),
-        ("a.yaml", "{kind: Secret, metadata: {name: a}, data: {a: hunter2}}", false),
-        ("a.yaml", "{kind: SealedSecret, metadata: {name: a}, spec: {a: hunter2}}", false),
-        ("a.yaml", "a: 'ENC[AES256_GCM,data:hunter2]'", false),
-        ("a.yaml", "env: [{name: DB_PASS, value: hunter2}]", false),
-        ("a.yaml", "env: [{variable: DB_PASSWORD, value: hunter2}]", false),
-        ("a.yaml", "apiKey: hunter2", false),
-        ("a.yaml", "url: 'postgres://app:hunter2@db/app'", false),
-        ("a.yaml", "db: 'Server=db;Password=hunter2'", false),
-        ("a.yaml", "args: [--password, hunter2]", false),
-        ("a.yaml", "id: ghp_hunter2x81KdP0aaZ3", false),
-        ("a.yaml", "sources: [{repoURL: 'https://me:hunter2@git.example', x: 1}]", false),
-        ("a.yaml", "secretGenerator: [{name: a, literals: [A=hunter2]}]", false),
-        ("a.yaml", "patches:\n- patch: |\n    kind: Secret\n    metadata: {name: a}\n    data: {a: hunter2}", false),
-        ("a.yaml", "'https://me:hunter2@git.example': 1", false),
-        ("a.yaml", "users: {hunter2x81KdP0aaZ3: anna}", false),
-        ("a.yaml", "users: [{name: hunter2x81KdP0aaZ3}]", false),
-        ("a.env", "hunter2x81KdP0aaZ3=anna", false),
-        ("generated.env", "A=hunter2", false),
-        ("a.env", "hunter2=", false),
-        ("a.conf", "hunter2: a", false),
+    for (file, text) in [
+        ("a.yaml", "queue: hunter2"),
+        ("a.yaml", "args: [--queue=hunter2]"),
+        ("a.yaml", "image: hunter2:v1@sha256:0123456789abcdef0123456789abcdef"),
+        ("a.yaml", "extraObjects: [{kind: Secret, metadata: {name: a}, stringData: {a: hunter2}}]"),
+        ("a.yaml", "{kind: Secret, metadata: {name: a}, data: {a: hunter2}}"),
+        ("a.yaml", "{kind: SealedSecret, metadata: {name: a}, spec: {a: hunter2}}"),
+        ("a.yaml", "a: 'ENC[AES256_GCM,data:hunter2]'"),
+        ("a.yaml", "env: [{name: DB_PASS, value: hunter2}]"),
+        ("a.yaml", "env: [{variable: DB_PASSWORD, value: hunter2}]"),
+        ("a.yaml", "apiKey: hunter2"),
+        ("a.yaml", "url: 'postgres://app:hunter2@db/app'"),
+        ("a.yaml", "db: 'Server=db;Password=hunter2'"),
+        ("a.yaml", "args: [--password, hunter2]"),
+        ("a.yaml", "id: ghp_hunter2x81KdP0aaZ3"),
+        ("a.yaml", "sources: [{repoURL: 'https://me:hunter2@git.example', x: 1}]"),
+        ("a.yaml", "secretGenerator: [{name: a, literals: [A=hunter2]}]"),
+        ("a.yaml", "patches:\n- patch: |\n    kind: Secret\n    metadata: {name: a}\n    data: {a: hunter2}"),
+        ("a.yaml", "'https://me:hunter2@git.example': 1"),
+        ("a.yaml", "users: {hunter2x81KdP0aaZ3: anna}"),
+        ("a.yaml", "users: [{name: hunter2x81KdP0aaZ3}]"),
+        ("a.env", "hunter2x81KdP0aaZ3=anna"),
+        ("generated.env", "A=hunter2"),
+        ("a.env", "hunter2="),
+        ("a.conf", "hunter2: a"),
     ] {
         let file = format!("cart/dev/{file}");
         let generator = ("cart/dev/kustomization.yaml", "secretGenerator: [{name: a, envs: [generated.env]}]");
         let (reading, shown) = after(&[generator, (&file, ""), (DEV, "{tag: v2, a: 1, b: 1}"), (&file, text)]);
         let places = [json!(reading.comparison).to_string(), reading.markdown(), shown.clone()];
-        assert_eq!(places.map(|place| place.contains("hunter2")), [false, false, is_shown], "{text}: {shown}");
+        assert_eq!(places.map(|place| place.contains("hunter2")), [false; 3], "{text}: {shown}");
         assert!(!shown.is_empty(), "{text}");
     }
 }

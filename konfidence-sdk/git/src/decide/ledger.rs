@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
-use konfidence_sdk_core::internal::eligibility::{Effect, Objection};
 use konfidence_sdk_core::internal::marks::configuration::Comparison;
 use konfidence_sdk_core::internal::marks::holds::{HELD, Hold};
 use konfidence_sdk_core::internal::marks::ledger::{Entry, Failure, LEDGER, Ledger, MAX_ENTRIES};
@@ -13,6 +12,7 @@ use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
 use konfidence_sdk_core::internal::marks::{Marked, ROLLED_BACK};
 use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::kernel::{Step, Write};
+use konfidence_sdk_core::release::eligibility::{Effect, Objection};
 use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 

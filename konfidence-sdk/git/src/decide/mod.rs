@@ -49,15 +49,14 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::internal::MAX_CLOCK_SKEW;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
-use konfidence_sdk_core::internal::eligibility::Wait;
 use konfidence_sdk_core::internal::marks::holds::HELD;
 use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
 use konfidence_sdk_core::kernel::{Guard, Plan, Step, Write};
+use konfidence_sdk_core::release::eligibility::Wait;
 use konfidence_sdk_core::store::{Key, Object, ObjectRef, ObjectStore};
 use konfidence_types::deployer::{DeployerEvent, DeployerReason};
 use serde_json::{Value, json};
 
-pub(crate) use self::own_changes::DEFAULT_WATCH;
 pub(crate) use self::release::note_on_return;
 use crate::load::View;
 use crate::record::Record;

@@ -10,17 +10,14 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::internal::deployers::STYLE;
-use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, Journal};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_STARTED;
-use konfidence_sdk_core::internal::marks::{MARK, Marked, RECALLED, Recall, generation};
+use konfidence_sdk_core::internal::marks::{MARK, Marked, RECALLED, Recall};
 use konfidence_sdk_core::internal::versions::committed_changes;
-use konfidence_sdk_core::internal::way_back::way_back;
 use konfidence_sdk_core::kernel::{Step, Write};
-use konfidence_sdk_core::store::ObjectRef;
-use konfidence_types::GoDuration;
+use konfidence_sdk_core::release::recall::{self, DEFAULT_WATCH};
+use konfidence_sdk_core::release::way_back::way_back;
 use konfidence_types::delivery::ActiveVector;
 
 use super::goal::{Cause, Goal};
@@ -33,8 +30,6 @@ use crate::observe::workloads::Workload;
 use crate::record::{Aborted, Outcome, OwnChange, Record, Release};
 use crate::{Action, GitReleases};
 
-/// How long a release is watched after its activation, unless its stage has `watch`.
-pub(crate) const DEFAULT_WATCH: GoDuration = GoDuration::from_secs(600);
 /// How much earlier another app may have begun to crash, and still have the same cause.
 const SAME_CAUSE: SignedDuration = SignedDuration::from_mins(2);
 
@@ -206,16 +201,6 @@ pub(super) fn recall(view: &View, now: Timestamp) -> Vec<Step<GitReleases>> {
         let write = is_over.then(|| Write::edit(stage, |stage| stage.put(&RECALLED, None)));
         return Vec::from_iter(write.map(|write| Step::write(Action::NoteGit, write)));
     };
-    let vector = release.vector.clone();
-    let event = STYLE.event(ObjectRef::of(stage), Severity::Warning, "WatchFailed", format!("{vector}: {reason}"));
-    let mut journal = Journal::of(stage);
-    if vector == stage.spec.vector {
-        journal.note(Decision::Recalled(reason.clone()), now);
-    }
-    let recall = Recall { generation: generation(stage), vector, to: Some(to), reason: reason.clone() };
-    let write = Write::edit(stage, |stage| {
-        stage.put(&RECALLED, Some(&recall));
-        stage.put(&JOURNAL, journal.entries());
-    });
+    let (write, event) = recall::request(STYLE, stage, &release.vector, Some(to), reason, now);
     vec![confirm(&*view.deployment_target), Step::write(Action::Abort, write).event(event)]
 }

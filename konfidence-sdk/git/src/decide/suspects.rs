@@ -101,7 +101,10 @@ fn others<'a>(view: &View, answer: &'a Answer) -> Vec<Suspect<'a>> {
     let own = view.record.committed.as_ref().and_then(|release| release.commit.as_ref());
     let later =
         history.iter().position(|commit| Some(&commit.id) == own || link == Some(&release::link_to(view, &commit.id)));
-    let is_good = |commit: &LoggedCommit| good.iter().any(|good| commit.id.starts_with(&good.id));
+    let is_good = |commit: &LoggedCommit| {
+        let link = release::link_to(view, &commit.id);
+        good.iter().any(|good| commit.id.starts_with(&good.id) && good.link.as_ref().is_none_or(|own| *own == link))
+    };
     let suspects = history.iter().enumerate().filter(|(_, commit)| !is_release(commit) && !is_good(commit)).filter_map(
         |(position, commit)| {
             let nearness = commit.files.iter().filter_map(nearness).max()?;

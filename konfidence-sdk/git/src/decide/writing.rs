@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::eligibility::{Candidate, Effect, Objection};
 use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::release::eligibility::{Candidate, Effect, Objection};
 use konfidence_types::deployer::DeployerReason::{GitFailed, WaitingForMerge};
 use kube::ResourceExt;
 

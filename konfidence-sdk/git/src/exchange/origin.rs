@@ -92,7 +92,7 @@ mod tests {
     use std::time::Duration;
 
     use futures::executor::block_on;
-    use konfidence_sdk_core::internal::eligibility::Histories;
+    use konfidence_sdk_core::release::eligibility::Histories;
     use serde_json::json;
 
     use super::{BTreeSet, Exchange, Question};

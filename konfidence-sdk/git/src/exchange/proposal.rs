@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{Histories, objections};
+use konfidence_sdk_core::release::eligibility::{Histories, objections};
 
 use super::{Exchange, Turns};
 use crate::record::Pending;

@@ -8,7 +8,6 @@ pub(crate) mod source;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::consent::is_by_hand;
 use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
@@ -20,6 +19,7 @@ use konfidence_sdk_core::internal::stages::{git_target, targets_of};
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::promotion::approval_comment;
+use konfidence_sdk_core::release::eligibility::consent::is_by_hand;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
 use konfidence_types::git::GitTarget;

@@ -8,10 +8,10 @@ mod phase;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::eligibility::Consent;
 use konfidence_sdk_core::internal::marks::apps::Adoption;
 use konfidence_sdk_core::internal::marks::ledger::{Arrival, ForcedMerge};
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
+use konfidence_sdk_core::release::eligibility::Consent;
 use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};
 use serde::{Deserialize, Serialize};

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::eligibility::{self, tags};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::apps::IN_GIT;
 use konfidence_sdk_core::internal::marks::configuration::{Comparison, id};
@@ -20,6 +19,7 @@ use konfidence_sdk_core::internal::marks::{Marked, REQUESTED_BY, ROLLBACK, is_ro
 use konfidence_sdk_core::internal::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::promotion::split_vector;
+use konfidence_sdk_core::release::eligibility::{self, tags};
 use konfidence_types::{Stage, VectorPromotion};
 use kube::ResourceExt;
 pub(crate) use links::{filled_url, is_link};

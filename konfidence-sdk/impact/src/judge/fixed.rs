@@ -56,9 +56,7 @@ pub(super) fn describe_recreation(object: &Object, switch: &str) -> (Effect, Fac
 
 /// Returns whether the deletion of an object loses more than its own fields.
 pub(super) fn holds_data(object: &Object) -> bool {
-    /// The kinds of the operators of databases that stand for no data of their own.
-    const WITHOUT_DATA: [&str; 7] = ["Exchange", "Grant", "ImageCatalog", "KafkaUser", "Permission", "Pooler", "User"];
-    (object.has(Property::HoldsData) && !WITHOUT_DATA.contains(&object.kind_name()))
+    (object.has(Property::HoldsData) && !konfidence_sdk_base::stores::WITHOUT_DATA.contains(&object.kind_name()))
         || matches!(object.type_(), Type::NAMESPACE | Type::CRD)
         || (object.pods.have_claim() && object.spec::<Workload<'_>>().when_deleted() == "Delete")
         || installers::takes_its_objects(object)

@@ -143,8 +143,6 @@ const TABLE: &[(&str, &str, Kind, &[Property])] = &[
 
 /// An operator makes a Secret from it, or needs it for that.
 const SOURCE_OF_SECRET: &[Property] = &[Early];
-/// An operator runs a database or a broker for it, or creates something in one.
-const MANAGED_STORE: &[Property] = &[Early, HoldsData];
 
 /// The rest of the table: the kinds of well-known operators, by their group.
 const OPERATORS: &[(&str, &[&str], &[Property])] = &[
@@ -169,30 +167,13 @@ const OPERATORS: &[(&str, &[&str], &[Property])] = &[
         &["VaultAuth", "VaultConnection", "VaultDynamicSecret", "VaultPKISecret", "VaultStaticSecret"],
         SOURCE_OF_SECRET,
     ),
-    ("acid.zalan.do", &["postgresql"], MANAGED_STORE),
-    ("barmancloud.cnpg.io", &["ObjectStore"], MANAGED_STORE),
-    ("clickhouse.altinity.com", &["ClickHouseInstallation"], MANAGED_STORE),
-    ("databases.spotahome.com", &["RedisFailover"], MANAGED_STORE),
-    ("dragonflydb.io", &["Dragonfly"], MANAGED_STORE),
-    ("elasticsearch.k8s.elastic.co", &["Elasticsearch"], MANAGED_STORE),
-    ("k8s.mariadb.com", &["Database", "Grant", "MariaDB", "User"], MANAGED_STORE),
-    ("k8ssandra.io", &["K8ssandraCluster"], MANAGED_STORE),
-    ("kafka.strimzi.io", &["Kafka", "KafkaNodePool", "KafkaTopic", "KafkaUser"], MANAGED_STORE),
-    ("mongodbcommunity.mongodb.com", &["MongoDBCommunity"], MANAGED_STORE),
-    ("mysql.oracle.com", &["InnoDBCluster"], MANAGED_STORE),
-    ("objectbucket.io", &["ObjectBucketClaim"], MANAGED_STORE),
-    ("opensearch.opster.io", &["OpenSearchCluster"], MANAGED_STORE),
-    ("pgv2.percona.com", &["PerconaPGCluster"], MANAGED_STORE),
-    ("postgres-operator.crunchydata.com", &["PostgresCluster"], MANAGED_STORE),
-    ("postgresql.cnpg.io", &["Cluster", "Database", "ImageCatalog", "Pooler"], MANAGED_STORE),
-    ("psmdb.percona.com", &["PerconaServerMongoDB"], MANAGED_STORE),
-    ("pxc.percona.com", &["PerconaXtraDBCluster"], MANAGED_STORE),
-    ("rabbitmq.com", &["Exchange", "Permission", "Queue", "RabbitmqCluster", "User", "Vhost"], MANAGED_STORE),
-    ("redis.redis.opstreelabs.in", &["Redis", "RedisCluster", "RedisReplication"], MANAGED_STORE),
 ];
 
 /// Returns the meaning of the kind with this group and name.
 pub(super) fn look_up(group: &str, name: &str) -> (Kind, Vec<Property>) {
+    if konfidence_sdk_base::stores::is_of_store_operator(group, name) {
+        return (Kind::Other, vec![Early, HoldsData]);
+    }
     if let Some((.., properties)) = OPERATORS.iter().find(|(known, names, _)| *known == group && names.contains(&name))
     {
         return (Kind::Other, properties.to_vec());

@@ -1,6 +1,7 @@
 //! The gate between stages: every upstream stage has run the same Product revision healthily for its soak (K40 to K48).
 
 use jiff::Timestamp;
+use konfidence_sdk_core::release::source::{Doubt, Source};
 use konfidence_types::pipeline::{After, EndReason, EvidenceReason, HistoryEntry, UpstreamReason};
 use konfidence_types::policy::Outcome;
 use kube::core::ResourceExt;
@@ -136,7 +137,11 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
     // An entry that has ended can still lie ahead, if the clock of another controller does.
     let ahead = matching.iter().filter(|entry| !qualifies(entry, soak, case.now));
     let until = ahead.filter_map(|entry| soak_end(entry, soak)).min();
+    let doubt = doubt(stage.history(), revision).filter(|_| !qualifying.is_empty());
     let revision = short(revision);
+    if let Some(doubt) = doubt {
+        return closed(UpstreamReason::NotDeployedUpstream, format!("has run revision {revision}, but {doubt}"));
+    }
     if !qualifying.is_empty() {
         let soaked = if soak > 0 { format!(" for {soak}s") } else { String::new() };
         let gate =
@@ -169,6 +174,18 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
         }
     };
     closed(UpstreamReason::NotDeployedUpstream, text)
+}
+
+/// Returns why an earlier soak of `revision` does not count now in a stage with this `history` (K46).
+fn doubt(history: &[HistoryEntry], revision: &str) -> Option<&'static str> {
+    ablate!(DegradedQualifies | PausesCount => return None);
+    let is_healthy = |it: &HistoryEntry| it.is_open() && it.healthy_time.is_some() && it.paused_since.is_none();
+    let failure = history.first().filter(|it| !is_healthy(it)).map(|_| "is not healthy with it now");
+    let versions = history.iter().map(|it| &*it.product_revision).collect();
+    Source { versions, failure }.doubt(revision).map(|doubt| match doubt {
+        Doubt::Fails(text) => text,
+        Doubt::GoneBack => "has gone back from it: promote it there again, or a newer one",
+    })
 }
 
 /// Looks for a qualifying entry whose deployment record verifies (K48).

@@ -8,7 +8,7 @@ use super::archive::{Files, flat_name};
 use super::fields::{Fields, Rule};
 use super::path::{Element, Path};
 use super::yaml::{self, Budget, Node, Scalar};
-use super::{MAX_BYTES, hooks};
+use super::{MAX_BYTES, data, hooks, secrets};
 
 /// The file of the layout `Single`.
 const SINGLE: &str = "manifest.yaml";
@@ -78,6 +78,22 @@ impl Manifests {
             stays
         });
         dropped
+    }
+
+    /// Keeps Argo CD from pruning the objects with data.
+    pub(super) fn protect_data(&mut self) -> Result<(), String> {
+        for document in &mut self.0 {
+            for object in objects(&mut document.root) {
+                if data::protect(object)? {
+                    document.text = None;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn secrets(&mut self) -> secrets::Secrets {
+        self.0.iter_mut().flat_map(|document| objects(&mut document.root)).filter_map(|it| secrets::entry(it)).collect()
     }
 
     /// Returns the images as they are named, and the text and the place of each field that only looks like one.

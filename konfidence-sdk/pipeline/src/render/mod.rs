@@ -7,6 +7,7 @@
 //! Sources, values and patches are tenants' input, so every step is bounded.
 
 mod archive;
+mod data;
 mod fields;
 mod hooks;
 mod images;
@@ -15,6 +16,7 @@ mod manifests;
 pub(super) mod objects;
 pub(super) mod overrides;
 mod path;
+mod secrets;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -87,8 +89,9 @@ impl Render {
         let resolver = source.images.resolver(&*self.registry, &self.routes);
         let mut manifests = match self.reuse().await? {
             Some(manifests) => manifests,
-            None => self.render(&source, layer_type, &mut warnings).await?,
+            None => self.render_checked(&source, layer_type, &mut warnings).await?,
         };
+        manifests.protect_data()?;
         let hooks = manifests.drop_hooks();
         if !hooks.is_empty() {
             let text = format!(
@@ -108,7 +111,7 @@ impl Render {
     }
 
     /// Returns the manifests of the reusable artifact, unless the registry has lost it. Another run of Helm would give
-    /// other random values, such as passwords.
+    /// other random values.
     async fn reuse(&self) -> Result<Option<Manifests>, Problem> {
         let (Some(digest), at) = (self.reusable, &self.destination.at) else { return Ok(None) };
         let manifest = match self.registry.read_manifest(at, &digest.into()).await {
@@ -118,6 +121,24 @@ impl Render {
         let Some(layer) = manifest.layers.first() else { return Ok(None) };
         let layer = self.registry.read_blob_within(at, layer, MAX_BYTES as u64).await?;
         Ok(Some(Manifests::parse(&archive::manifests(&layer, false)?.files)?))
+    }
+
+    /// Renders the source, and refuses the Secrets that must not reach the registry.
+    async fn render_checked(
+        &self,
+        source: &Source,
+        layer_type: &str,
+        warnings: &mut Warnings,
+    ) -> Result<Manifests, Problem> {
+        let mut manifests = self.render(source, layer_type, warnings).await?;
+        let first = manifests.secrets();
+        let second = if layer_type == media_type::HELM_CHART && !first.is_empty() {
+            Some(self.render(source, layer_type, &mut Warnings::new()).await?.secrets())
+        } else {
+            None
+        };
+        secrets::check(&first, second.as_ref())?;
+        Ok(manifests)
     }
 
     /// Returns the manifests of the source, with all patches.

@@ -50,6 +50,8 @@ pub(super) struct Target {
     pub(super) trouble: Option<(TargetReason, String)>,
     /// The revision that Argo CD compared, if it has a complaint.
     pub(super) revision: Option<String>,
+    /// The objects with data that Argo CD has left in place, as `KIND NAME` (K124).
+    pub(super) left: Vec<String>,
     /// The Application to write, if the stored one differs and may be written.
     pub(super) wanted: Option<Application>,
 }
@@ -95,7 +97,7 @@ impl Site {
         for cluster in self.selected().unwrap_or_default() {
             let server = cluster.status.as_ref().and_then(|it| it.server.clone()).filter(|_| cluster.is_ready());
             let (cluster, server) = (cluster.name_any(), server.unwrap_or_default());
-            let mut target = Target { cluster, server, trouble: None, revision: None, wanted: None };
+            let mut target = Target { cluster, server, trouble: None, revision: None, left: Vec::new(), wanted: None };
             let address = target.server.trim_end_matches('/');
             if address.is_empty() {
                 target.trouble = Some((TargetReason::ClusterNotReady, "it is not Ready, and is left out".into()));
@@ -135,6 +137,8 @@ impl Site {
                 Some((reason, format!("Argo CD reports of Application {name}: {}", foreign(&complaint))))
             }
         };
+        let left = status.into_iter().filter(|_| target.trouble.is_none()).flat_map(|status| &status.resources);
+        target.left = left.map(|it| foreign(&format!("{} {}", it.kind, it.name))).collect();
         // Argo CD never repeats a failed sync by itself, and its old result would count for this promotion.
         let is_new =
             stored.annotations().get(annotation::DEPLOYMENT) != wanted.annotations().get(annotation::DEPLOYMENT);

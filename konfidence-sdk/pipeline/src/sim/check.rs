@@ -177,8 +177,14 @@ impl PipelineChecker {
                 && upstream["deploymentRecord"].as_str().is_some_and(|record| record != FORGED)
                 && (end.is_some() || self.ran("dev", upstream, pass).is_some())
         };
-        let has_passed =
-            self.during("Serving", "dev", pass).any(|it| items(&it.json()["status"]["history"]).any(qualifies));
+        let fails = |newest: &Value| {
+            newest["productRevision"] == entry["productRevision"]
+                && (newest["healthyTime"].is_null()
+                    || !newest["pausedSince"].is_null()
+                    || !newest["endedTime"].is_null())
+        };
+        let mut histories = self.during("Serving", "dev", pass).map(|it| &it.json()["status"]["history"]);
+        let has_passed = histories.any(|history| items(history).any(qualifies) && !fails(&history[0]));
         ensure(order == "dev" || has_passed || self.promoted.contains(name), "I3", || {
             format!("dev has not qualified {name}")
         })

@@ -114,6 +114,7 @@ fn assert_prevents(rule: Ablation, statement: &str, steps: fn(&mut Trace) -> Res
 fn each_rule_of_the_upstream_gate_is_needed() {
     assert_prevents(Ablation::DegradedQualifies, "I3", |it| it.soak()?.act(Script, 0)?.rest()?.promote()?.rest());
     assert_prevents(Ablation::PausesCount, "I3", |it| it.act(Script, 2)?.rest()?.soak()?.promote()?.rest());
+    assert_prevents(Ablation::IgnoresFailedSource, "I3", |it| it.soak()?.act(Script, 2)?.rest()?.promote()?.rest());
     assert_prevents(Ablation::TrustsRecordDigest, "I3", |it| it.act(Forge, 0)?.soak()?.promote()?.rest());
     assert_prevents(Ablation::TrustsArgoHealth, "K80", |it| it.act(Change, 0)?.rest());
 }

@@ -44,6 +44,23 @@ fn k78_k64_the_application_follows_from_the_entry_alone() {
 }
 
 #[test]
+fn k124_the_order_names_what_was_not_pruned() {
+    let mut world = World::with_soak(0);
+    let claim = |name, is_left| json!({"kind": "PersistentVolumeClaim", "name": name, "requiresPruning": is_left});
+    world.argo_writes(
+        "dev",
+        "here",
+        "Healthy",
+        &json!({"status": {"resources": [claim("old", true), claim("new", false)]}}),
+    );
+    world.settle();
+    let left = "no longer has PersistentVolumeClaim old in Cluster here, which";
+    let explanation = world.pipelines().explain("dev", None, world.now()).unwrap().to_string();
+    assert!(explanation.contains(left), "{explanation}");
+    assert_eq!(world.deployed("prod"), Some(1));
+}
+
+#[test]
 fn k78_promoting_a_failed_artifact_again_requests_a_sync() {
     let mut world = World::new();
     world.stage("dev", after(&[]));

@@ -72,6 +72,8 @@ fn k44_k46_k47_only_a_complete_soak_outlasts_its_entry() {
         world.wait(seconds);
         world.change();
     }
+    world.promote("prod", 2);
+    assert_eq!(world.deployed("prod"), Some(2));
     // The first revision again, for half of the soak: the times of entries are not added up.
     world.stage("dev", manual(after(&[])));
     world.promote("dev", 1);
@@ -81,7 +83,26 @@ fn k44_k46_k47_only_a_complete_soak_outlasts_its_entry() {
     world.wait(600);
     world.promote("prod", 1);
     world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "after 30s of a soak of 60s");
+}
+
+#[test]
+fn k46_a_revision_is_held_while_it_is_unhealthy_upstream_and_after_a_return_from_it() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.stage("prod", manual(after(&[("dev", 0)])));
+    world.healthy("dev");
+    world.change();
+    world.healthy("dev");
+    world.argo("dev", "Progressing");
     world.promote("prod", 2);
+    world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "is not healthy with it now");
+    world.stage("dev", manual(after(&[])));
+    world.promote("dev", 1);
+    world.healthy("dev");
+    world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "has gone back from it");
+    world.promote("dev", 2);
+    assert_eq!(world.deployed("prod"), None);
+    world.healthy("dev");
     assert_eq!(world.deployed("prod"), Some(2));
 }
 

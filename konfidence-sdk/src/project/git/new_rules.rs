@@ -60,9 +60,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             let Some(old) = present.get(&(landscape.into(), stage.into())).filter(|old| **old != new) else {
                 continue;
             };
+            let keeps_consent = (old.1, old.2, &old.0.source, old.0.require_approval)
+                == (new.1, new.2, &new.0.source, new.0.require_approval);
             let (old, new) = (&old.0, &new.0);
             let outcome = if target.app.is_some() && new.source.is_none() {
                 format!("but after this setup {landscape} will have no source stage")
+            } else if keeps_consent {
+                "and is committed as soon as the stage's new rules allow, with any approval that it has".into()
             } else {
                 "and will become a candidate again under the stage's new rules".into()
             };

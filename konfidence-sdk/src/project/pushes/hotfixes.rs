@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
+use konfidence_sdk_core::release::eligibility::consent::version_of;
 use konfidence_types::pushes::Origin;
 use konfidence_types::{SourceKind, Stage, VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
@@ -96,24 +97,21 @@ impl Pushes<'_> {
         Ok(all)
     }
 
-    /// Returns the hotfixes that the vector of `promotion` is not known to have.
-    pub(in crate::project) async fn hotfix_at_stake(
-        &self,
-        promotion: &VectorPromotion,
-    ) -> Result<Option<Risk>, ProjectError> {
+    /// Returns the hotfixes that the vector of `promotion` is not known to have, and what it brings again after a rollback.
+    pub(in crate::project) async fn at_stake(&self, promotion: &VectorPromotion) -> Result<Vec<Risk>, ProjectError> {
         let name = promotion.name_any();
         let vector = &promotion.spec.vector;
         let is_pushed = split_vector(vector).is_some_and(|(repository, _)| repository.ends_with("/vector"));
         if !is_pushed || promotion.has(&ROLLBACK) || Phase::of_promotion(promotion).is_terminal() {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let target = StageName::target_of(promotion);
         let origins = self.all_origins().await?;
         let has_had_hotfix = origins.iter().any(|origin| origin.vector.ends_with(&hotfix_version("", &target.name)));
         let stage = match self.policies.stage(&target).await {
-            Err(policy::Refusal::Rule { .. }) => return Ok(None),
+            Err(policy::Refusal::Rule { .. }) => return Ok(Vec::new()),
             // An approver may be bound in the project's namespace alone.
-            Err(policy::Refusal::Store(StoreError::Forbidden { .. })) if !has_had_hotfix => return Ok(None),
+            Err(policy::Refusal::Store(StoreError::Forbidden { .. })) if !has_had_hotfix => return Ok(Vec::new()),
             stage => stage?,
         };
         let origins = Origins::new(origins);
@@ -135,6 +133,16 @@ impl Pushes<'_> {
         let lost = names.join(" and ");
         let statement =
             format!("promotion {name} is not known to have the hotfix {lost}, and would take it out of {stage_name}");
-        Ok((!names.is_empty()).then_some(Risk { statement, names, is_hotfix: true }))
+        let of_hotfix = (!names.is_empty()).then_some(Risk { statement, names, is_hotfix: true, needs_code: false });
+        let image = origins.changes_in(&stage, vector).into_iter().find(|change| change.was_rolled_back);
+        let files =
+            origins.files_rolled_back(&stage, vector).map(|push| format!("files that it has rolled back from, {push}"));
+        let of_rollback = image.map(|change| change.to_string()).or(files).map(|change| Risk {
+            statement: format!("promotion {name} would bring to {stage_name} the {change}"),
+            names: vec![version_of(vector).into()],
+            is_hotfix: false,
+            needs_code: false,
+        });
+        Ok(of_hotfix.into_iter().chain(of_rollback).collect())
     }
 }

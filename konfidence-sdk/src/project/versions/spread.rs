@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use konfidence_sdk_core::indexes::{CONFIGS_BY_TARGET, PROMOTIONS_BY_TARGET};
 use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, is_on_its_way};
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
+use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_sdk_core::internal::versions::{committed_changes, tag};
 use konfidence_types::{VectorPromotion, VectorPromotionConfig};
@@ -58,7 +58,9 @@ impl Entry<'_> {
         let holds_others = flow.is_none_or(|flow| flow.holds_others != Some(false));
         let mut warnings = Vec::new();
         let held = Overrule::of(promotion).map(|overrule| overrule.vector).filter(|held| *held != from);
-        if let Some((held, own)) = held.zip(all.get(&target.landscape)) {
+        if let Some((held, own)) = held.zip(all.get(&target.landscape))
+            && !is_rolled_back(&own.stage.stage, &held)
+        {
             let flow = own.stage.app().map_or(promotion.spec.vector_promotion_config_name.clone(), |app| {
                 format!("{app} --to {}", target.landscape)
             });

@@ -69,18 +69,19 @@ impl World {
         for stage in stages.into_iter().skip(1) {
             let Some(review) = ready(project.candidates("cart", &stage)).unwrap().into_iter().next() else { continue };
             let approve = |request: &Request| ready(project.approve(&review.promotion, request));
-            let request = match (approve(&Request::by("ben").dry_run(true)), gives_consent) {
-                (Ok(_), false) => Request::by("ben"),
-                (Err(ProjectError::ConsentRequired { names, .. }), true) => Request::by("ben").consenting_to(names),
+            let names = match (approve(&Request::by("ben").dry_run(true)), gives_consent) {
+                (Ok(_), false) => Vec::new(),
+                (Err(ProjectError::ConsentRequired { names, .. }), true) => names,
                 _ => continue,
             };
+            let request = Request::by("ben").consenting_to(names.clone());
             // A dry run asks for no consent to a vote that counts already.
             match approve(&request) {
                 Err(ProjectError::ConsentRequired { .. }) if !gives_consent => continue,
                 approved => _ = approved.unwrap(),
             }
             if self.facts().has_gate(&stage, Gate::Votes) {
-                _ = approve(&Request::by("anna"));
+                _ = approve(&Request::by("anna").consenting_to(names));
             }
             let version = self.version_of(&stage, &review.vector);
             let mut facts = self.facts();

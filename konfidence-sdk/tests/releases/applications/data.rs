@@ -37,6 +37,33 @@ fn edit(landscape: &mut Landscape, edits: &[(&str, &str)]) {
     landscape.files = edits.iter().fold(SHOP.into(), |files, (old, new)| files.replace(old, new));
 }
 
+#[test]
+fn d291_a_vector_that_keeps_crashing_in_its_first_minutes_is_rolled_back_unless_it_has_changed_a_database() {
+    let web = ("image: web}", "image: 'web:2'}");
+    for (edits, delay, active, is_held) in [
+        (vec![web], 60, 1, false),
+        (vec![web], 660, 2, false),
+        (vec![web, ("postgres:16", "postgres:16.2")], 60, 2, true),
+    ] {
+        let mut landscape = shop("");
+        edit(&mut landscape, &edits);
+        landscape.push(2, "");
+        landscape.wait(delay);
+        assert_eq!(landscape.active(), 2);
+        let mut pod = landscape.cluster.state().objects["Pod web-0"].clone();
+        let ended = json!({"exitCode": 137, "reason": "OOMKilled", "finishedAt": landscape.world.clock.now()});
+        let container = json!({"name": "it", "restartCount": 3, "state": {"terminated": ended}});
+        pod["status"] = json!({"containerStatuses": [container], "conditions": [{"type": "Ready", "status": "False"}]});
+        landscape.cluster.state().put(pod);
+        landscape.cluster.run_pods();
+        landscape.world.restart();
+        landscape.world.wait(1);
+        let stage = landscape.world.get::<Stage>("prod");
+        assert_eq!(stage["spec"]["vector"].as_str().unwrap().rsplit(':').next(), Some(&*active.to_string()), "{stage}");
+        assert_eq!(stage.to_string().contains("not rolled back, because the release may have changed data"), is_held);
+    }
+}
+
 fn accept(landscape: &mut Landscape) -> Vec<String> {
     let message = landscape.ready();
     let hash = &message.split_once("--accept ").unwrap().1[..8];

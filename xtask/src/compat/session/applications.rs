@@ -75,6 +75,7 @@ impl<'a> Project<'a> {
 pub(super) fn update_in_place(cluster: &Cluster, registry: &str) -> TaskResult {
     let books = Project::copy(cluster, "books", "chart")?;
     books.set_up(registry, "--stages=dev,prod")?;
+    books.run("kubectl -n books annotate vectorpromotionconfig to-prod konfidence.cloud/require-source-active=0s")?;
     books.push("--wait --version=1.0.0")?;
     books.run("konfidence -n books approve to-prod-1 --as=anna --wait --timeout=1h")?;
     books.push(&format!("--wait {SECOND_VERSION}"))

@@ -59,7 +59,7 @@ fn resume_on_request(pass: &mut Pass<'_>) {
 }
 
 /// Returns each workload, CronJob and Service of the installed vector, under the names with which they run.
-fn compared(pass: &Pass<'_>, release: &Release) -> Vec<ObjectName> {
+pub(super) fn compared(pass: &Pass<'_>, release: &Release) -> Vec<ObjectName> {
     let copy = release.copy().filter(|_| pass.next.installed.as_ref().is_some_and(|it| it.adjustments.is_split));
     let as_it_runs = |name: ObjectName| match copy
         .filter(|_| name.type_() == DEPLOYMENTS && release.plan.copies(name.kind(), name.name()))

@@ -25,7 +25,7 @@
 //! | modules | decide |
 //! |---|---|
 //! | `reports` | the conditions of each VectorDeployment |
-//! | `attempt` `returns` `remarks` `leaving` | the transitions of a release and of a return; the conditions that only inform; what follows the end of a Stage |
+//! | `attempt` `returns` `watch` `remarks` `leaving` | the transitions of a release and of a return; the rollback after a crash; the conditions that only inform; what follows the end of a Stage |
 //! | `drift` | what becomes of changes by hand |
 //! | `waits` `impact` `install` `hooks` | what a phase waits for; whether findings stop it; what Flux is given; when hooks start |
 //! | `handover` `cleanup` `copies` | the changes of live objects before an installation, and after it; the life of a copy |
@@ -59,6 +59,7 @@ mod secrets;
 mod selectors;
 mod stores;
 mod waits;
+mod watch;
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
@@ -138,7 +139,7 @@ fn plan(pass: &mut Pass<'_>) {
     let wanted = match pass.failure.take() {
         _ if moves_record => vec![steps::write_record(&view.stored, &pass.next).with_events(pass.events.drain(..))],
         Some(reason) => vec![abort(pass, reason)],
-        None => objects::writes(pass).into_iter().chain(pass.changes.drain(..)).collect(),
+        None => objects::writes(pass).into_iter().chain(watch::step(pass)).chain(pass.changes.drain(..)).collect(),
     };
     let writes = pass.draft.permitted(wanted);
     if let Some(refusal) = pass.draft.refusal.take() {

@@ -13,7 +13,7 @@ use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
 use super::{Abort, Marked};
-use crate::internal::eligibility::Objection;
+use crate::release::eligibility::Objection;
 
 /// Promotion: what it was offered to replace, and what spoke against that.
 pub const OFFER: Extension<Offer> = Extension::new("konfidence.cloud/offer");

@@ -23,7 +23,7 @@
 //! | `accepted` | Stage | approvers; promotion removes it | application, policy, promotion |
 //! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
 //! | `unproven` | Stage | policy | promotion |
-//! | `recalled` | Stage | policy, git | promotion, policy |
+//! | `recalled` | Stage | policy, git, application | promotion, policy |
 //! | those of [`apps`] | Stage, promotion | git, promotion | git, promotion, policy |
 //! | those of [`holds`] | Stage, promotion | git, promotion | git, promotion, policy |
 //! | [`version_history`] | Stage | git | git, promotion, policy |
@@ -94,7 +94,8 @@ pub const REQUESTED_BY: Extension<String> = Extension::new("konfidence.cloud/req
 pub const AUTOMATIC: Extension<bool> = Extension::new("konfidence.cloud/automatic");
 /// Promotion: it is a rollback, for this reason.
 pub const ROLLBACK: Extension<String> = Extension::new("konfidence.cloud/rollback");
-/// Promotion: its source has a rollout, which the vector has to pass first (G47).
+/// Promotion: its source has a rollout or a deployer, and has to activate the vector first (G47, R110). On a config it says so
+/// before anything has reported on the source.
 pub const REQUIRE_SOURCE_ROLLOUT: Extension<bool> = Extension::new("konfidence.cloud/require-source-rollout");
 
 /// Access to these annotations on any object.
@@ -313,7 +314,7 @@ pub struct Recall {
     /// The generation of the Stage that has failed.
     pub generation: i64,
     pub vector: String,
-    /// The vector to go back to. `None`: the Stage has had no other.
+    /// The vector to go back to. `None`: the Stage has had no other, or going back may be unsafe.
     pub to: Option<String>,
     pub reason: String,
 }

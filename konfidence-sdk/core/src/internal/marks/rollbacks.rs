@@ -16,8 +16,8 @@ use super::ledger::Ledger;
 use super::version_history::is_withdrawn;
 use super::{Abort, MAX_ROLLED_BACK, Marked, ROLLBACK, is_active};
 use crate::clock::after;
-use crate::internal::eligibility::consent::is_by_hand;
-use crate::internal::way_back::fitted;
+use crate::release::eligibility::consent::is_by_hand;
+use crate::release::way_back::fitted;
 
 /// Promotion: the vector that git had when a person asked for this rollback.
 pub const ROLLBACK_FROM: Extension<String> = Extension::new("konfidence.cloud/rollback-from");

@@ -13,10 +13,10 @@ use crate::event::Severity;
 use crate::internal::marks::journal::Decision;
 use crate::internal::marks::ledger::note_passed;
 use crate::internal::marks::{Marked, RECALLED, Recall, UNPROVEN, generation, is_unproven, vector_history};
-use crate::internal::way_back::way_back;
 use crate::policy::Action;
 use crate::policy::progress::Progress;
 use crate::policy::steps::STYLE;
+use crate::release::way_back::way_back;
 use crate::store::ObjectRef;
 
 /// Maximum number of unproven vectors that a Stage remembers, which is more than `vectorHistory` has.

@@ -6,7 +6,6 @@ use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition, 
 use kube::ResourceExt;
 
 use super::{GateState, Gates};
-use crate::internal::eligibility::Consent;
 use crate::internal::marks::apps::{ADOPTED, IN_GIT};
 use crate::internal::marks::has_gone_back;
 use crate::internal::marks::holds::Hold;
@@ -19,6 +18,7 @@ use crate::internal::marks::{
 };
 use crate::kernel::{controller_of, is_controlled_by};
 use crate::policy::snapshot::{outcome, promotion_condition};
+use crate::release::eligibility::Consent;
 
 impl Gates<'_> {
     /// Returns whether a promotion calls itself a rollback, and the Stage has really had its vector.

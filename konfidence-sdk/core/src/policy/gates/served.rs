@@ -68,7 +68,7 @@ impl Gates<'_> {
             return verdict;
         }
         let message = format!(
-            "{}, and has no such record of its last {OUTPACED} vectors: shorten `for`, or promote there less often",
+            "{}, and none of its last {OUTPACED} vectors is recorded to have run for that long; if it gets vectors more often, shorten that time",
             verdict.message
         );
         GateState { reason: "Starved", message, ..verdict }

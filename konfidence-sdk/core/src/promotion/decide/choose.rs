@@ -38,7 +38,7 @@ impl Deciding<'_> {
         if self.was_in_progress || self.is_held_back() || config_is_deleting {
             return None;
         }
-        self.highest_startable()
+        self.highest_startable().filter(|index| !self.members[*index].is_closing)
     }
 
     /// Returns the highest promotion whose gates have passed, whether or not its target resolves (R3).

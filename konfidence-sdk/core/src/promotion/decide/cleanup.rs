@@ -111,6 +111,11 @@ impl Deciding<'_> {
         let last = self.members.iter().rposition(|member| for_target(member) && member.phase != Phase::Superseded);
         let holds =
             self.holds(config).filter_map(|hold| self.members.iter().position(|member| member.uid() == hold.uid));
+        let rejection = self.members.iter().rposition(|member| {
+            for_target(member)
+                && (!member.is_unapproved_in(config) || member.phase == Phase::Rejected && self.is_of_source(member))
+        });
+        let rejection = rejection.filter(|index| self.members[*index].phase == Phase::Rejected);
         last.filter(|index| {
             self.members.get(*index).is_some_and(|member| match member.phase {
                 Phase::Rejected | Phase::TimedOut | Phase::Refused => true,
@@ -118,8 +123,13 @@ impl Deciding<'_> {
             })
         })
         .into_iter()
+        .chain(rejection)
         .chain(holds)
         .collect()
+    }
+
+    fn is_of_source(&self, member: &Member) -> bool {
+        self.snapshot.source(&member.stored.spec.source).is_ok_and(|source| source.vector == member.vector())
     }
 
     /// Returns when the TTL of a terminal member expires. It starts no earlier than the creation time: a controller

@@ -31,6 +31,11 @@ pub(crate) fn is_new(stage: &Stage) -> bool {
     !stage.has(&MARK) && !stage.annotations().contains_key(annotation::PROMOTIONS)
 }
 
+/// Returns whether `promotion` has a vector of its source, and so can wait for that.
+pub(super) fn follows_source(promotion: &VectorPromotion) -> bool {
+    !promotion.annotations().contains_key(annotation::OVERRULES) && !promotion.has(&ROLLBACK)
+}
+
 impl Snapshot {
     /// Returns whether promotions to `stage`, which is `target`, need a clearance.
     pub(crate) fn is_guarded(&self, target: &TargetRef, stage: &Stage) -> bool {
@@ -55,8 +60,9 @@ impl Snapshot {
             self.note_known_withdrawals(promotion);
         }
         let source = self.source_stage(&promotion.spec.source).ok().flatten().and_then(|stage| stage.value(&MARK));
-        let follows_source = !promotion.annotations().contains_key(annotation::OVERRULES) && !promotion.has(&ROLLBACK);
-        if follows_source && source.is_some_and(|mark| mark.rollout) {
+        let is_demanded = self.config.found().is_some_and(|config| config.has(&marks::REQUIRE_SOURCE_ROLLOUT));
+        let has_rollout = is_demanded || source.is_some_and(|mark| mark.rollout);
+        if follows_source(promotion) && (has_rollout || self.deployed_source(promotion).is_some()) {
             promotion.put(&marks::REQUIRE_SOURCE_ROLLOUT, Some(&true));
         }
     }

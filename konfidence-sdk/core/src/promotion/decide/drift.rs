@@ -131,7 +131,10 @@ impl Deciding<'_> {
         }
         let mut here = self.members.iter().rev().filter(|member| member.stored.spec.target == *wanted);
         // An adoption says nothing about the source's vector, and each restore without statuses creates one.
-        let newest_here = here.find(|member| !is_renewal(&member.stored) && !member.stored.has(&ADOPTED));
+        let newest_here = here.find(|member| {
+            let is_aside = member.vector() != source.vector && member.is_unapproved_in(config);
+            !is_renewal(&member.stored) && !member.stored.has(&ADOPTED) && !is_aside
+        });
         if let Some(rejected) =
             newest_here.filter(|newest| newest.viewed == Phase::Rejected && newest.vector() == source.vector)
         {

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::{Condition, VectorPromotion, condition, condition_type};
+use konfidence_types::{Condition, VectorPromotion, VectorPromotionConfig, condition, condition_type};
 use kube::core::ResourceExt;
 
+use crate::internal::marks::Marked;
+use crate::internal::marks::holds::OFFER;
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::clock_skew::trusted_time;
+use crate::promotion::objects::new_promotion::requires_approval;
 use crate::promotion::objects::source_gate::awaits_source;
 use crate::promotion::objects::state::{Phase, awaits_clearance, conditions_of, gate_is_open, needs_approval};
 use crate::store::{Key, ObjectRef, Version};
@@ -26,6 +29,8 @@ pub(crate) struct Member {
     pub(crate) viewed: Phase,
     /// Whether a planned step opens its source gate. The phase follows in the next decision (R3).
     pub(crate) is_opening: bool,
+    /// Whether this decision closes that gate.
+    pub(crate) is_closing: bool,
 }
 
 impl Member {
@@ -33,6 +38,7 @@ impl Member {
         Self {
             written: None,
             is_opening: false,
+            is_closing: false,
             phase: Phase::of_promotion(stored),
             viewed: Phase::of_promotion(stored),
             stored: Arc::clone(stored),
@@ -134,6 +140,12 @@ impl Member {
     /// Returns whether the member is approved or needs no approval.
     pub(crate) fn approval_is_open(&self) -> bool {
         gate_is_open(self.conditions(), needs_approval(&self.stored))
+    }
+
+    /// Returns whether it lacks an approval that the flow itself would not need, as an editor's promotion does. Such a member ends
+    /// no rejection of another vector (P18).
+    pub(crate) fn is_unapproved_in(&self, config: &VectorPromotionConfig) -> bool {
+        !requires_approval(config) && !self.approval_is_open() && !self.stored.has(&OFFER)
     }
 
     pub(crate) fn succeeded(&self) -> Option<&Condition> {

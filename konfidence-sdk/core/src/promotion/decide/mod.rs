@@ -6,7 +6,7 @@
 //!   checks    R2 R12       confirm the config's identity and number base
 //!   execute   P34-P37      finish or resume what is in progress, or `retire` it
 //!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
-//!   source_gate  R70       supersede what the source will not serve; store that a soak has ended
+//!   source_gate  R70       supersede what the source will not serve; store that a soak has ended, or that a vector has failed
 //!   clearance G4           stamp the promotions that need the clearance of a policy
 //!   apps      V30          adopt what git has
 //!   offers    V33 V47 V48  ask a person about a vector that goes through git; supersede outdated offers
@@ -146,6 +146,7 @@ impl<'a> Deciding<'a> {
         deciding.supersede_outdated();
         deciding.limit_waiting();
         deciding.await_approval();
+        deciding.close_source_gates();
         deciding.open_source_gates()?;
         deciding.update_stamps();
         deciding.creation = deciding.drift(deciding.base.is_none())?;

@@ -9,7 +9,6 @@ use super::creation::Creation;
 use super::member::Member;
 use super::rollbacks::why_overtaken;
 use super::{Deciding, NeededChecks};
-use crate::internal::eligibility::{Candidate, Consent, Origin, UNCONFIRMABLE, objections};
 use crate::internal::marks::apps::{ADOPTED, InGit};
 use crate::internal::marks::holds::{Hold, KNOWN_WITHDRAWALS, OFFER, Offer};
 use crate::internal::marks::version_history::is_withdrawn;
@@ -17,6 +16,7 @@ use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, ROLLBACK};
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
 use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::snapshot::Snapshot;
+use crate::release::eligibility::{Candidate, Consent, Origin, UNCONFIRMABLE, objections};
 
 pub(super) fn require_approval(promotion: &mut VectorPromotion, is_required: bool) {
     promotion.spec.require_approval = is_required;

@@ -10,8 +10,8 @@ use crate::internal::marks::rollbacks::{
     ROLLBACK_FROM, ROLLBACK_REQUESTED, ROLLBACK_STARTED, Rollback, end_of_turn, in_git, yields_to_rollback,
 };
 use crate::internal::marks::{ABORTED, Marked, vector_history};
-use crate::internal::way_back::fitted;
 use crate::promotion::steps::{Action, Write, step};
+use crate::release::way_back::fitted;
 use crate::store::ObjectRef;
 
 impl Member {

@@ -11,30 +11,32 @@ use konfidence_types::{GoDuration, PromotionState, VectorPromotion, annotation};
 use kube::core::ResourceExt;
 use serde_json::json;
 
+use super::clearance::follows_source;
 use super::member::Member;
 use super::queue::Successor;
 use super::{Deciding, NeededChecks};
-use crate::internal::eligibility::Wait;
 use crate::internal::marks::holds::is_renewal;
-use crate::internal::marks::{GATED, REQUIRE_SOURCE_ROLLOUT};
+use crate::internal::marks::{GATED, Marked, REQUIRE_SOURCE_ROLLOUT};
 use crate::promotion::objects::source_gate::{awaits_source, soak};
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::controller_uid;
+use crate::promotion::snapshot::health::was_closed;
 use crate::promotion::snapshot::serving::Serving;
 use crate::promotion::snapshot::verify::Check;
 use crate::promotion::steps::{Action, Write, step};
+use crate::release::eligibility::Wait;
 use crate::store::Key;
 
 impl Deciding<'_> {
     /// Supersedes the members that wait for the source gate below the newest promotion of the source's vector. The
     /// source has moved on, so it will not serve theirs. A rollback by hand says nothing about the source.
     pub(super) fn supersede_unserved(&mut self) {
-        let follows_source = |member: &Member| {
+        let is_from_source = |member: &Member| {
             controller_uid(&member.stored).is_some()
                 && !is_renewal(&member.stored)
                 && !member.stored.annotations().contains_key(annotation::OVERRULES)
         };
-        let Some(position) = self.members.iter().rposition(follows_source) else { return };
+        let Some(position) = self.members.iter().rposition(is_from_source) else { return };
         let Some(newest) = self.members.get(position).cloned() else { return };
         for index in 0..position {
             // For the same vector and target P7 decides, which keeps an approval.
@@ -51,7 +53,33 @@ impl Deciding<'_> {
 
     /// Returns whether the default wait of `member` goes on although the source may have a newer vector (V96).
     pub(super) fn is_counting(&self, member: &Member) -> bool {
-        member.waits_for_source() && self.snapshot.default_wait(&member.stored, self.now).is_some_and(Wait::is_counting)
+        member.waits_for_source()
+            && self.snapshot.default_wait(&member.stored, self.now).is_some_and(Wait::is_counting)
+            && self.snapshot.open_failure(&member.stored).is_none()
+    }
+
+    /// Closes the gate of each pending member whose vector has failed, or whose source has got a deployer since its creation (R110).
+    ///
+    /// The empty `source-active` remembers the failure after the source has replaced the vector.
+    pub(super) fn close_source_gates(&mut self) {
+        for index in 0..self.members.len() {
+            let Some(member) = self.members.get(index).filter(|member| member.is_pending()) else { continue };
+            let promotion = &*member.stored;
+            let Some(source) = self.snapshot.deployed_source(promotion) else { continue };
+            let has_failed = !was_closed(promotion) && self.snapshot.open_failure(promotion).is_some();
+            let gates = [annotation::REQUIRE_SOURCE_ACTIVE, REQUIRE_SOURCE_ROLLOUT.name()];
+            let lacks_gate = gates.iter().all(|gate| !promotion.annotations().contains_key(*gate));
+            if has_failed || lacks_gate && follows_source(promotion) && source.spec.vector == member.vector() {
+                let write = Write::edit(promotion, |promotion| {
+                    promotion.put(&REQUIRE_SOURCE_ROLLOUT, Some(&true));
+                    promotion
+                        .annotations_mut()
+                        .extend(has_failed.then(|| (annotation::SOURCE_ACTIVE.into(), String::new())));
+                });
+                self.push(step(Action::Stamp, member.reference(), write));
+                self.members[index].is_closing = true;
+            }
+        }
     }
 
     /// Stores the verdict on each member whose source has served its vector for the soak.

@@ -36,7 +36,10 @@ use super::snapshot::missing::Missing;
 use super::snapshot::verify::Check;
 use crate::internal::list;
 use crate::kernel::{self, CheckResult, Explain, Fact, FactState, Facts, Plan, Reconciler, Seen};
+use crate::release::deployed;
+use crate::release::eligibility::DEFAULT_WAIT;
 use crate::store::{Key, ObjectRef, StoreError, Unreadable};
+use konfidence_types::GoDuration;
 
 /// Maximum number of live promotions that are explained individually, besides the one that runs or starts next.
 const MAX_SHOWN: usize = 10;
@@ -139,13 +142,16 @@ impl Explainer<'_> {
         };
         let (from, to) = (content(&source_vector), content(&target_vector));
         let gate = describe_gates(config);
+        let is_deployed = self.facts.snapshot.source_stage(source).ok().flatten().is_some_and(deployed::is_deployed);
+        let default_wait =
+            DEFAULT_WAIT.as_nanos().try_into().ok().and_then(GoDuration::from_nanos).filter(|_| is_deployed);
         Fact::new("config", state, format!("config {key} promotes from {source} ({from}) to {target} ({to}) {gate}"))
             .detail("source", source.to_string())
             .detail("sourceVector", source_vector.ok().filter(|vector| !vector.is_empty()))
             .detail("target", target.to_string())
             .detail("targetVector", target_vector.ok().filter(|vector| !vector.is_empty()))
             .detail("requiresApproval", requires_approval(config))
-            .detail("soak", soak(&**config, source).ok().flatten().map(|soak| soak.to_string()))
+            .detail("soak", soak(&**config, source).ok().flatten().or(default_wait).map(|soak| soak.to_string()))
             .detail("suspended", config.spec.suspend == Some(true))
     }
 

@@ -117,7 +117,8 @@ impl Explainer<'_> {
 
     /// Returns what the source gate of a pending member waits for; mirrors `decide/source_gate.rs`.
     fn source_wait(&self, index: usize) -> Option<Fact> {
-        let member = self.decided.members.get(index).filter(|it| it.waits_for_source() && !it.is_opening)?;
+        let member =
+            self.decided.members.get(index).filter(|it| (it.waits_for_source() || it.is_closing) && !it.is_opening)?;
         let snapshot = self.facts.snapshot;
         Some(match snapshot.source_gate(&member.stored, self.facts.now) {
             Verdict::Wait { reason, message, until } | Verdict::Unknown { reason, message, until } => {

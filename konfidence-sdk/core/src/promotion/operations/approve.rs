@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use super::Asked;
 use super::refusal::{Refusal, undecided, user_name};
 use crate::condition::{Moves, merge, to_the_second, with};
-use crate::internal::eligibility::consent::{self, COMMENTED};
 use crate::kernel::Reconciler;
 use crate::promotion::Promotions;
 use crate::promotion::objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
+use crate::release::eligibility::consent::{self, COMMENTED};
 use crate::store::{Key, ObjectRef};
 
 impl Reconciler<Promotions> {

@@ -127,13 +127,13 @@ pub enum Refusal {
         message: String,
     },
     /// The promotion cannot be approved, because it needs no approval.
-    #[error("promotion {promotion} needs no approval: it starts by itself when it is its turn")]
+    #[error("promotion {promotion} needs no approval: it starts by itself when it is its turn; {SOONER}")]
     ApprovalNotRequired {
         /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
     },
     /// The promotion has already been approved, through this SDK or by another client.
-    #[error("promotion {promotion} is already approved{}: it starts when it is its turn", granted(approval.as_ref()))]
+    #[error("promotion {promotion} is already approved{}: it starts when it is its turn; {SOONER}", granted(approval.as_ref()))]
     AlreadyApproved {
         /// The namespace and name of the promotion.
         promotion: Key<VectorPromotion>,
@@ -295,6 +295,8 @@ pub enum Refusal {
     },
 }
 
+const SOONER: &str =
+    "to skip the two minutes in its source, run `konfidence promote` with a comment that names the version";
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";
 
 fn after(state: PromotionState) -> &'static str {

@@ -11,8 +11,8 @@ use crate::internal::marks::holds::promoted_by;
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git, is_rollback};
 use crate::internal::marks::{Abort, Marked, is_active};
-use crate::internal::way_back::fitted;
 use crate::promotion::Phase;
+use crate::release::way_back::fitted;
 use crate::store::Key;
 
 /// The last rollback of a Stage, whose target has neither run nor failed there since.

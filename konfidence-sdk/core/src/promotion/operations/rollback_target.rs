@@ -18,8 +18,8 @@ use crate::internal::marks::rollbacks::ROLLBACK_FROM;
 use crate::internal::marks::rollbacks::{has_reverted, in_git, is_on_its_way};
 use crate::internal::marks::{Abort, Marked, has_application};
 use crate::internal::vector_version::is_called;
-use crate::internal::way_back::{Earlier, Flaw, way_back};
 use crate::promotion::Phase;
+use crate::release::way_back::{Earlier, Flaw, way_back};
 
 /// Maximum number of vectors among which a user chooses.
 const MAX_CHOICES: usize = 10;

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use konfidence_types::{Landscape, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig};
+use konfidence_types::{Landscape, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, annotation};
+use kube::ResourceExt;
 
 use super::inbox::Inbox;
 use super::missing::is_valid_name;
@@ -16,6 +17,7 @@ use crate::promotion::PromotionStore;
 use crate::promotion::decide::clearance::is_new;
 use crate::promotion::objects::source_gate::awaits_source;
 use crate::promotion::objects::state::Phase;
+use crate::release::deployed::linked_stages;
 use crate::store::{Key, Query, StoreError};
 
 /// Reads the config `key`, its promotions, and the objects that they refer to. The reads may be served from a cache.
@@ -47,6 +49,10 @@ pub(crate) async fn load_through<S: PromotionStore + ?Sized>(
             project => _ = snapshot.namespaces.insert(key.namespace().into(), project?),
         }
         inbox.policies.read(read, &mut snapshot).await?;
+    }
+    let concerned = live(&snapshot).find(|promotion| snapshot.deployed_source(promotion).is_some());
+    if let Some(target) = concerned.map(|promotion| promotion.spec.target.clone()) {
+        snapshot.linked = linked_stages(read, key.namespace(), &target).await?;
     }
     Ok(snapshot)
 }
@@ -102,9 +108,11 @@ pub(super) fn live(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<VectorPromo
     snapshot.members().filter(|promotion| !Phase::of_promotion(promotion).is_terminal())
 }
 
-/// Returns the sources that live members wait for (R70). They differ from the config's if that was edited or deleted.
+/// Returns the sources of the live members with a source gate (R70). They differ from the config's if that was edited or deleted.
 fn awaited_sources(snapshot: &Snapshot) -> impl Iterator<Item = &SourceRef> {
-    live(snapshot).filter(|promotion| awaits_source(promotion)).map(|promotion| &promotion.spec.source)
+    let has_gate =
+        |it: &&Arc<VectorPromotion>| awaits_source(it) || it.annotations().contains_key(annotation::SOURCE_ACTIVE);
+    live(snapshot).filter(has_gate).map(|promotion| &promotion.spec.source)
 }
 
 fn landscape_names(snapshot: &Snapshot) -> BTreeSet<String> {

@@ -30,6 +30,8 @@ pub enum Missing {
     Stage(Key<Stage>),
     /// The source template does not exist.
     SourceTemplate(Key<VectorTemplate>),
+    /// The source template asks for signatures, but nothing has verified its vector.
+    Unverified(Key<VectorTemplate>),
     /// The source Stage does not exist.
     SourceStage(Key<Stage>),
     /// The target Stage exists, but this config's entry in the Stage's annotation `konfidence.cloud/promotions` does
@@ -58,6 +60,7 @@ impl Missing {
             Self::Landscape(_) => "its landscape does not exist",
             Self::ManagedNamespace(_) | Self::ForeignNamespace { .. } => "its landscape is not ready",
             Self::Stage(_) | Self::SourceTemplate(_) | Self::SourceStage(_) => "does not exist",
+            Self::Unverified(_) => "has a vector that nothing has verified",
             Self::Record { .. } => "has a record that cannot be read",
             Self::Unreadable(_) | Self::OutOfScope(_) => "cannot be read",
         }
@@ -71,6 +74,7 @@ impl Missing {
                 ReadyReason::LandscapeNotReady
             }
             Self::Stage(_) => ReadyReason::StageNotFound,
+            Self::Unverified(_) => ReadyReason::SourceUnverified,
             Self::SourceTemplate(_) | Self::SourceStage(_) => ReadyReason::SourceNotFound,
             Self::Record { .. } | Self::Unreadable(_) => ReadyReason::ObjectUnreadable,
         }
@@ -100,6 +104,12 @@ impl fmt::Display for Missing {
             Self::SourceTemplate(key) => {
                 write!(f, "source VectorTemplate {} does not exist in namespace {}", key.name(), key.namespace())
             }
+            Self::Unverified(key) => write!(
+                f,
+                "source VectorTemplate {key} has verifyArtifacts or verifyVector, but nothing has verified its vector: set its \
+                 annotation {} to assemble, or to external if another program verifies it",
+                annotation::MODE
+            ),
             Self::SourceStage(key) => {
                 write!(f, "source Stage {} does not exist in namespace {}", key.name(), key.namespace())
             }

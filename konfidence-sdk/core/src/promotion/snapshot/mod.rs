@@ -3,6 +3,7 @@
 //! `load` fills a snapshot from cached reads and from the `inbox`, and `verify` confirms parts of it by live reads.
 //! Everything after that is a pure function of the snapshot.
 
+pub(super) mod health;
 pub(super) mod inbox;
 pub(super) mod load;
 pub(super) mod missing;
@@ -35,6 +36,7 @@ use super::steps::Step;
 pub(crate) use crate::internal::stages::{is_labelled_for, recorded_namespace};
 use crate::kernel::{CheckResult, Facts, RefusedWrites, Seen};
 use crate::naming;
+use crate::release::deployed::NamedStage;
 use crate::store::{Key, Unreadable};
 
 /// The objects that the controller reads to decide what to do next for one config.
@@ -77,6 +79,8 @@ pub struct Snapshot {
     pub(crate) records: RecordMemo,
     /// The targets of the project's policies, if a promotion to a new Stage is due that nothing else guards (G3).
     pub(crate) policy_targets: Vec<PolicyTarget>,
+    /// The Stages that flows link to the target, while a promotion from a deployed source is live (R110).
+    pub(crate) linked: Vec<NamedStage>,
 }
 
 impl Snapshot {
@@ -98,6 +102,7 @@ impl Snapshot {
             highest: None,
             records: RecordMemo::default(),
             policy_targets: Vec::new(),
+            linked: Vec::new(),
         }
     }
 
@@ -176,6 +181,7 @@ impl Snapshot {
         match self.source_key(source)? {
             SourceKey::Template(key) => match &self.template {
                 Seen::Unreadable(unreadable) => Err(Missing::of(unreadable)),
+                Seen::Found(template) if source::is_unverified(template) => Err(Missing::Unverified(key)),
                 seen => {
                     seen.present().map(|template| SourceView::of_template(template)).ok_or(Missing::SourceTemplate(key))
                 }

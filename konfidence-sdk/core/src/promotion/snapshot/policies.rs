@@ -17,7 +17,13 @@ use crate::store::{Key, ObjectStore, Query, StoreError};
 
 /// The store of policies, once there is one. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct PolicyStore(Arc<OnceLock<Box<dyn ObjectStore<StagePolicy>>>>);
+pub(crate) struct PolicyStore(Arc<OnceLock<Policies>>);
+
+struct Policies {
+    store: Box<dyn ObjectStore<StagePolicy>>,
+    /// Whether a missing permission means that the installation has no policies.
+    is_optional: bool,
+}
 
 impl fmt::Debug for PolicyStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -31,7 +37,13 @@ impl Promotions {
     /// Call this once in every program that uses policies; it also applies to clones of `self`. Existing policies then
     /// gate a new Stage from the moment it is created, even before the policy controller has seen that Stage.
     pub fn await_policies(&self, store: impl ObjectStore<StagePolicy> + 'static) {
-        _ = self.inbox.policies.0.set(Box::new(store));
+        _ = self.inbox.policies.0.set(Policies { store: Box::new(store), is_optional: false });
+    }
+
+    /// Does the same, unless the server forbids that list. The chart grants it wherever it runs the domain `policy`.
+    #[doc(hidden)]
+    pub fn await_permitted_policies(&self, store: impl ObjectStore<StagePolicy> + 'static) {
+        _ = self.inbox.policies.0.set(Policies { store: Box::new(store), is_optional: true });
     }
 }
 
@@ -42,10 +54,13 @@ impl PolicyStore {
         read: &Reader<'_, S>,
         snapshot: &mut Snapshot,
     ) -> Result<(), StoreError> {
-        let Some(store) = self.0.get().filter(|_| looks_open(snapshot)) else { return Ok(()) };
+        let Some(Policies { store, is_optional }) = self.0.get().filter(|_| looks_open(snapshot)) else {
+            return Ok(());
+        };
         let project = snapshot.key.namespace().to_owned();
         let listed = match store.list_live(&Query::within(&project)).await {
             Err(StoreError::NotServed { .. }) => return Ok(()),
+            Err(StoreError::Forbidden { .. }) if *is_optional => return Ok(()),
             listed => listed?,
         };
         let readable = listed.items.iter().filter(|it| !it.spec.lifted).map(|it| it.spec.target.clone());

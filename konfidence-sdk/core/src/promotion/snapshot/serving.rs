@@ -9,16 +9,18 @@ use konfidence_types::{GoDuration, SourceRef, Stage, VectorPromotion};
 use super::Snapshot;
 use super::missing::Missing;
 use super::source::SourceKey;
-use crate::internal::eligibility::{Consent, Wait};
 use crate::internal::marks::ledger::Ledger;
 use crate::internal::marks::remote::is_taken_back;
-use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history};
+use crate::internal::marks::{
+    Abort, MARK, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history,
+};
 pub(crate) use crate::internal::stages::Serving;
 use crate::internal::stages::first_pod;
 use crate::internal::versions::committed_changes;
 use crate::kernel::Seen;
 use crate::kernel::gate::Verdict;
 use crate::promotion::objects::source_gate::soak;
+use crate::release::eligibility::{Consent, Wait};
 
 const UNPROVEN: &str = "it has not passed its watch there";
 
@@ -51,9 +53,14 @@ impl Snapshot {
         }
     }
 
-    /// Returns how far `promotion` is with the default wait of a stage in git. `None`: it has no such wait (V96).
+    /// Returns how far `promotion` is with the default wait. `None`: it has no such wait (V96).
     pub(crate) fn default_wait(&self, promotion: &VectorPromotion, now: Timestamp) -> Option<Wait> {
         let (spec, vector) = (&promotion.spec, &promotion.spec.vector);
+        if let Some(wait) = self.deployed_wait(promotion, now) {
+            // The source's own rollout and watch come first.
+            let has_passed = self.source_rollout(&spec.source, vector).is_open();
+            return Some(if has_passed || !wait.is_counting() { wait } else { Wait::Paused });
+        }
         soak(promotion, &spec.source).ok()?.filter(|soak| *soak == GoDuration::ZERO)?;
         let (source, target) = (self.source_stage(&spec.source).ok()??, self.target_stage(&spec.target).ok()?);
         let wait = Wait::before(target, source, vector, now).filter(|_| !is_unproven(source, vector))?;
@@ -65,6 +72,9 @@ impl Snapshot {
     /// Returns whether the source of `promotion` has served its vector long enough, whatever was stored earlier.
     pub(crate) fn source_gate(&self, promotion: &VectorPromotion, now: Timestamp) -> Verdict {
         let (source, vector) = (&promotion.spec.source, &promotion.spec.vector);
+        if let Some(verdict) = self.verdict_on_failure(promotion, now) {
+            return verdict;
+        }
         let Some(wait) = self.default_wait(promotion, now) else { return self.soak_in_source(promotion, now) };
         let stage = self.source_stage(source).ok().flatten();
         // An earlier run does not count for a vector that the source is being given again.
@@ -77,12 +87,24 @@ impl Snapshot {
         };
         match wait {
             Wait::Over if !is_arriving => Verdict::Open,
-            Wait::Until(end) => waits(format!(", which is at {end}"), Some(end)),
+            Wait::Until(end) => waits(
+                format!(", which is at {end}, unless the comment of `approve` or `promote` names the version"),
+                Some(end),
+            ),
             _ => match self.soak_in_source(promotion, now) {
                 Verdict::Open if wait != Wait::Over => waits(String::new(), None),
+                Verdict::Wait { .. } if let Some(instead) = self.why_unserved(promotion) => {
+                    waits(format!(": {source} {instead}"), None)
+                }
                 verdict => verdict,
             },
         }
+    }
+
+    /// Returns what a deployed source without a rollout does instead of serving the vector of `promotion`.
+    fn why_unserved(&self, promotion: &VectorPromotion) -> Option<String> {
+        let has_rollout = |source: &&Stage| source.value(&MARK).is_some_and(|mark| mark.rollout);
+        Serving::of(self.deployed_source(promotion).filter(|source| !has_rollout(source))?).err()
     }
 
     /// Returns whether the source of `promotion` has served its vector for the soak.

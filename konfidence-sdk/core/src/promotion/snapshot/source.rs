@@ -37,9 +37,10 @@ pub struct SourceView {
 }
 
 impl SourceView {
-    /// Reads a template's `status.latestVector`.
+    /// Reads a template's `status.latestVector`, unless that is unverified.
     pub(crate) fn of_template(template: &VectorTemplate) -> Self {
-        let vector = template.status.as_ref().and_then(|status| status.latest_vector.clone()).unwrap_or_default();
+        let status = template.status.as_ref().filter(|_| !is_unverified(template));
+        let vector = status.and_then(|status| status.latest_vector.clone()).unwrap_or_default();
         Self { version: Version::of(template), vector }
     }
 
@@ -47,6 +48,17 @@ impl SourceView {
     pub(crate) fn of_stage(stage: &Stage) -> Self {
         Self { version: Version::of(stage), vector: stage.spec.vector.clone() }
     }
+}
+
+/// Returns whether `template` asks for signatures, and has a vector for which nobody is known to have checked them (A117).
+///
+/// Only assembly publishes a vector with its digest.
+pub(crate) fn is_unverified(template: &VectorTemplate) -> bool {
+    let Some(status) = &template.status else { return false };
+    (template.spec.verify_artifacts.is_some() || template.spec.verify_vector.is_some())
+        && status.latest_vector.as_ref().is_some_and(|vector| !vector.is_empty())
+        && status.latest_vector_digest.is_none()
+        && template.annotations().get(annotation::MODE).is_none_or(|mode| mode != annotation::MODE_EXTERNAL)
 }
 
 /// Resolves `reference`, given the managed namespace of its Landscape if it names one.

@@ -220,6 +220,31 @@ fn p18_a_rejected_vector_returns_only_after_another_one() {
 }
 
 #[test]
+fn p18_a_promotion_that_nobody_has_approved_ends_no_rejection() {
+    let fixture = Fixture::automatic_with(|spec| spec.keep_last_promotions = 0);
+    fixture.settle(AUTO);
+    let reject = |name| {
+        let rejected = json!({"type": "Succeeded", "status": "False", "reason": "PromotionRejected", "message": "no",
+            "lastTransitionTime": "2026-03-01T12:00:00Z"});
+        fixture.edit_status::<VectorPromotion>(PROJECT, name, json!({"conditions": [rejected]}));
+        fixture.settle(AUTO);
+    };
+    let create = |name: &str, sequence: i64, vector: &str, needs_approval: bool| {
+        let spec = json!({"vectorPromotionConfigName": AUTO, "source": SourceRef::template("menu"),
+            "target": TargetRef::stage("eu", "dev"), "vector": vector, "sequence": sequence, "requireApproval": needs_approval});
+        fixture.insert::<VectorPromotion>(json!({"metadata": {"namespace": PROJECT, "name": name}, "spec": spec}));
+    };
+    fixture.publish("menu:1");
+    create("flow", 1, "menu:1", false);
+    reject("flow");
+    create("editor", 2, "menu:7", true);
+    fixture.settle(AUTO);
+    reject("editor");
+    fixture.settle(AUTO);
+    assert_eq!(fixture.vector("dev"), "");
+}
+
+#[test]
 fn t2_p14_p7_creation_precedes_the_start_and_ends_the_plan() {
     let fixture = Fixture::initialised();
     promotion(AUTO, 1).of("menu:1").into(&fixture);

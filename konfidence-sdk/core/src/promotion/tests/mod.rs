@@ -28,6 +28,7 @@ mod regressions;
 mod restore;
 mod ring;
 mod source_gate;
+mod source_health;
 mod state;
 mod time;
 mod tolerance;

@@ -19,8 +19,8 @@ use crate::store::{Object, narrowed};
 
 /// The fields that decisions read. The test replaces neither them, their children nor their parents.
 const DECIDED_ON: &[(&str, &[&str])] = &[
-    ("Stage", &["/spec/vector"]),
-    ("VectorTemplate", &["/status/latestVector"]),
+    ("Stage", &["/spec/vector", "/status/active"]),
+    ("VectorTemplate", &["/spec/verifyArtifacts", "/spec/verifyVector", "/status/latestVector"]),
     ("Landscape", &["/spec/namespace", "/status/namespace"]),
     ("VectorPromotionConfig", &["/spec", "/status/sequence"]),
     (

@@ -1,7 +1,7 @@
-use konfidence_sdk_core::internal::eligibility::Effect::{
+use konfidence_sdk_core::release::eligibility::Effect::{
     Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, WaitsForRollback, Withdrawn,
 };
-use konfidence_sdk_core::internal::eligibility::{Candidate, Objection};
+use konfidence_sdk_core::release::eligibility::{Candidate, Objection};
 
 use super::{NOW, propose, release, view};
 use crate::decide::goal::{Cause, goal};

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk_base::list;
-use konfidence_sdk_core::internal::eligibility::DEFAULT_WAIT;
+use konfidence_sdk_core::release::eligibility::DEFAULT_WAIT;
+use konfidence_sdk_core::release::recall::DEFAULT_WATCH;
 use konfidence_types::git::GitTarget;
 use konfidence_types::policy::{Check, Gate, Rollout, StagePolicy, StagePolicySpec};
 use konfidence_types::{Conditions, GoDuration};
@@ -12,7 +13,6 @@ use kube::ResourceExt;
 
 use super::{Expansion, Recorded};
 use crate::access::is_read_only;
-use crate::decide::DEFAULT_WATCH;
 use crate::load::source::named_by;
 use crate::settings_and_setup::stages::rules_of;
 use crate::settings_and_setup::{Project, TEMPLATE};

@@ -35,6 +35,12 @@ impl Helm for Outside {
     async fn template(&self, release: &Release) -> Result<String, String> {
         let mut releases = self.releases.lock().unwrap();
         releases.push(release.clone());
+        if let Some(password) = release.values["password"].as_str() {
+            let password = password.replace("random", &releases.len().to_string());
+            return Ok(format!(
+                "{{apiVersion: v1, kind: Secret, metadata: {{name: db}}, stringData: {{a: '{password}'}}}}"
+            ));
+        }
         if release.values["random"] == true {
             return Ok(format!("{SETTINGS} # {}", releases.len()));
         }

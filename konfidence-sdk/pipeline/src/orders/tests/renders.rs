@@ -177,6 +177,50 @@ fn k121_a_chart_gets_the_capabilities_of_its_environment() {
 }
 
 #[test]
+fn k124_objects_with_data_are_never_pruned() {
+    let whole = "Prune=false IgnoreExtraneous";
+    let own = "metadata: {annotations: {argocd.argoproj.io/sync-options: 'Prune=confirm, Replace=true'}}";
+    for (object, expected) in [
+        ("apiVersion: v1, kind: PersistentVolumeClaim", whole),
+        (&format!("apiVersion: v1, kind: Namespace, {own}"), "Replace=true,Prune=false IgnoreExtraneous"),
+        ("apiVersion: postgresql.cnpg.io/v1, kind: Cluster", whole),
+        ("apiVersion: postgresql.cnpg.io/v1, kind: Pooler", " "),
+        ("apiVersion: apps/v1, kind: StatefulSet", " "),
+        (
+            "apiVersion: apps/v1, kind: StatefulSet, spec: {persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}}",
+            whole,
+        ),
+    ] {
+        let mut bakery = Bakery::new();
+        bakery.release(&[("a.yaml", &format!("{{{object}}}"))], json!({}));
+        bakery.order("dev", json!({}));
+        let rendered: Value = serde_saphyr::from_str(&bakery.rendered("dev")[0].1).unwrap();
+        let option = |name| rendered["metadata"]["annotations"][format!("argocd.argoproj.io/{name}-options")].as_str();
+        assert_eq!(["sync", "compare"].map(|name| option(name).unwrap_or_default()).join(" "), expected, "{object}");
+    }
+}
+
+#[test]
+fn k125_a_plain_secret_needs_a_waiver_and_a_generated_one_is_refused() {
+    let set = json!({r#"metadata.annotations["konfidence.cloud/waive"]"#: "plain-secret"});
+    let waiver = json!([{"target": {"kind": "Secret", "name": "db"}, "set": set}]);
+    for (password, patches, refusal) in [
+        ("rye", json!([]), "could read Secret db"),
+        ("rye", waiver.clone(), ""),
+        ("", json!([]), ""),
+        ("random", waiver, "Secret db differs between two renders"),
+    ] {
+        let mut bakery = Bakery::new();
+        let product = json!({"render": {"helm": {"values": {"password": password}}}, "patches": patches});
+        bakery.release(&[("till/Chart.yaml", "")], product);
+        bakery.order("dev", json!({}));
+        assert_eq!(bakery.preparations("dev").is_empty(), !refusal.is_empty(), "{password}");
+        let status = json!(bakery.get::<konfidence_types::pipeline::Order>("dev").status).to_string();
+        assert!(status.contains(refusal), "{status}");
+    }
+}
+
+#[test]
 fn k122_a_change_of_gates_alone_keeps_the_artifact() {
     let mut bakery = Bakery::new();
     bakery.release(&[("till/Chart.yaml", "")], json!({"render": {"helm": {"values": {"random": true}}}}));

@@ -23,6 +23,17 @@ pub(super) fn troubles(targets: &[Target]) -> String {
     if troubles.is_empty() { troubles } else { format!("; {troubles}") }
 }
 
+/// Returns the end of a message that names up to ten objects which were not pruned.
+fn left(targets: &[Target]) -> String {
+    let all = targets.iter().flat_map(|it| it.left.iter().map(|object| format!("{object} in Cluster {}", it.cluster)));
+    let all = first_of(all, 10, ", ");
+    if all.is_empty() {
+        all
+    } else {
+        format!("; the source no longer has {all}, which may hold data: delete that by hand")
+    }
+}
+
 impl Draft<'_> {
     pub(super) fn report(&mut self, targets: &[Target], queue: Outcome) {
         self.ready(targets);
@@ -73,7 +84,12 @@ impl Draft<'_> {
         } else {
             (Some(true), ServingReason::Deployed, "is deployed and healthy")
         };
-        self.notes.set(READY, status, reason, format!("{} {text}{}", describe_entry(deployed), troubles(targets)));
+        self.notes.set(
+            READY,
+            status,
+            reason,
+            format!("{} {text}{}{}", describe_entry(deployed), troubles(targets), left(targets)),
+        );
     }
 
     /// Sets `Stalled` by what runs, and `Reconciling` by what comes next.

@@ -25,8 +25,7 @@ fn of_failures(candidate: &Candidate, source: &str, changes: &[Change]) -> Optio
     }
     let failure = failures.find(|failure| {
         let is_said = failure.stage == source && candidate.source.failing.is_some();
-        let is_lifted = consent.names_version && consent.covers_state(FAILING, Some(failure.since));
-        !is_said && !is_lifted
+        !is_said && !consent.accepts_failure(Some(failure.since))
     })?;
     Some(Objection::new(Held, failure.to_string()).with_key(FAILING))
 }

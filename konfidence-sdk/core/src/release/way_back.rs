@@ -5,12 +5,12 @@
 
 use kube::Resource;
 
-use super::marks::apps::{IN_GIT, InGit};
-use super::marks::journal::{Decision, JOURNAL};
-use super::marks::ledger::{LEDGER, Ledger};
-use super::marks::version_history::VersionHistory;
-use super::marks::{Marked, ROLLED_BACK, UNPROVEN};
-use super::versions::{VERSIONS, Versions, committed_changes};
+use crate::internal::marks::apps::{IN_GIT, InGit};
+use crate::internal::marks::journal::{Decision, JOURNAL};
+use crate::internal::marks::ledger::{LEDGER, Ledger};
+use crate::internal::marks::version_history::VersionHistory;
+use crate::internal::marks::{Abort, Marked, ROLLED_BACK, UNPROVEN};
+use crate::internal::versions::{VERSIONS, Versions, committed_changes};
 
 /// A vector that a stage has run.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,15 +37,31 @@ pub enum Flaw {
     Failed(String),
 }
 
+/// Returns whether a stage that has had the versions in `history`, newest first, had `one` before it first had `other`.
+pub fn is_earlier(history: &[&str], one: &str, other: &str) -> bool {
+    let first = |version| history.iter().rposition(|it| *it == version);
+    first(one).zip(first(other)).is_some_and(|(one, other)| one > other)
+}
+
+/// Returns whether a stage with this `history`, newest first, has returned to an earlier version since it last had `version`.
+pub fn has_returned_past(history: &[&str], version: &str) -> bool {
+    history.iter().take_while(|it| **it != version).any(|later| is_earlier(history, later, version))
+}
+
 /// Returns the `activated` vectors of `stage` other than `from`, newest first and each once.
 pub fn way_back(stage: &impl Resource, activated: &[String], from: &str) -> Vec<Earlier> {
     let (ledger, in_git) = (Ledger::of(stage), InGit::of(stage));
     let is_app = stage.has(&IN_GIT);
     let history = if is_app { VersionHistory::of(stage) } else { VersionHistory::default() };
     let rolled_back = stage.value(&ROLLED_BACK).unwrap_or_default();
+    // A return counts as soon as the Stage asks for it, unless it is aborted.
+    let asked_for = Abort::of(stage, from).is_none().then_some(from);
+    let had: Vec<_> = asked_for.into_iter().chain(activated.iter().map(String::as_str)).collect();
     let is_taken_back = |vector: &String| {
         ablate!(ForgetsWhatWasTakenBack => return false);
-        rolled_back.contains(vector) || Versions::in_name(vector).is_some_and(|all| history.has_gone_back_from(&all))
+        rolled_back.contains(vector)
+            || Versions::in_name(vector).is_some_and(|all| history.has_gone_back_from(&all))
+            || !is_app && has_returned_past(&had, vector)
     };
     let of_versions = |vector: &str| {
         ablate!(AnyVectorIsAChange => return None);
@@ -141,6 +157,25 @@ mod tests {
             ("a=1 b=1", "a=1:DoesNotFit"),
         ] {
             assert_eq!(shown(log, &[]), expected, "{log}");
+        }
+    }
+
+    #[test]
+    fn g30_any_return_to_an_earlier_vector_takes_the_later_ones_back() {
+        // The vectors that were active, oldest first, the one that the Stage asks for, and those that it can go back to.
+        for (activated, from, expected) in [
+            ("1 2 3", "3", "2 1"),
+            ("1 2 3 2", "2", "1"),
+            ("1 2 3", "2", "1"),
+            ("1 2 3 1 4", "4", "1"),
+            ("1 2 1 2", "2", "1"),
+            ("1 2 1 2 3", "3", "2 1"),
+            ("1 2 1", "1", ""),
+        ] {
+            let activated: Vec<_> = activated.rsplit(' ').map(String::from).collect();
+            let all = way_back(&Stage::new("web", StageSpec::default()), &activated, from);
+            let good: Vec<_> = all.iter().filter(|it| it.flaw.is_none()).map(|it| &*it.vector).collect();
+            assert_eq!(good.join(" "), expected, "{activated:?}");
         }
     }
 

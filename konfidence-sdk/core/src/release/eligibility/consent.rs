@@ -84,6 +84,15 @@ impl Consent {
         self.decided_at.is_some()
     }
 
+    pub(crate) fn is_by_hand(&self) -> bool {
+        self.origin == Origin::Person
+    }
+
+    /// Returns whether a person has named the version after its failure, which began at `since` (V98, R110).
+    pub fn accepts_failure(&self, since: Option<Timestamp>) -> bool {
+        self.names_version && self.covers_state(super::FAILING, since)
+    }
+
     /// Returns whether the comment names the vector, or the tag of each of these `changes`, as one does for a fix (V96).
     pub fn skips_wait(&self, changes: &[Change]) -> bool {
         let is_named = |Change { component, to, .. }: &Change| {

@@ -27,8 +27,8 @@ pub use history::withdrawals;
 pub use soundness::of_versions;
 pub use wait::{DEFAULT_WAIT, Wait};
 
-use super::marks::configuration::Move;
-use super::versions::{Change, committed_changes, tag};
+use crate::internal::marks::configuration::Move;
+use crate::internal::versions::{Change, committed_changes, tag};
 
 /// The key of the objection that a version has failed. Only a comment that names the version lifts it (V25, V98).
 pub const FAILING: &str = "failing";
@@ -158,7 +158,7 @@ fn of_source(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {
     let mut hold = |key: &str, text: String| all.push(Objection::new(Effect::Held, text).with_key(key));
     let SourceHealth { failing, unreachable, unconfirmable, without_pods, unread_namespace, .. } = &candidate.source;
     if let Some((cause, since)) = failing
-        && !(consent.names_version && consent.covers_state(FAILING, *since))
+        && !consent.accepts_failure(*since)
     {
         hold(FAILING, format!("the version is failing in {source}: {cause}"));
     }

@@ -1,0 +1,39 @@
+//! The objects with data, which Argo CD must not prune when a later revision lacks them (K124).
+
+use konfidence_sdk_core::internal::stores::{WITHOUT_DATA, is_of_store_operator};
+
+use super::path::{Element, Path};
+use super::yaml::{Node, Scalar};
+
+/// The annotations, each with its option. The second keeps the Application `Synced` beside an object that is left.
+const OPTIONS: [(&str, &str); 2] =
+    [("argocd.argoproj.io/sync-options", "Prune=false"), ("argocd.argoproj.io/compare-options", "IgnoreExtraneous")];
+
+fn holds_data(object: &Node) -> bool {
+    let group = object.text(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
+    match (group, object.text(&["kind"]).unwrap_or_default()) {
+        ("", "Namespace" | "PersistentVolume" | "PersistentVolumeClaim")
+        | ("apiextensions.k8s.io", "CustomResourceDefinition") => true,
+        ("apps", "StatefulSet") => {
+            object.text(&["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]) == Some("Delete")
+        }
+        (group, kind) => is_of_store_operator(group, kind) && !WITHOUT_DATA.contains(&kind),
+    }
+}
+
+/// Adds those options if `object` has data, and returns whether that has changed it.
+pub(super) fn protect(object: &mut Node) -> Result<bool, String> {
+    let mut has_changed = false;
+    for (key, option) in OPTIONS.into_iter().take(if holds_data(object) { OPTIONS.len() } else { 0 }) {
+        let keys = ["metadata", "annotations", key];
+        let mut options: Vec<_> = object.text(&keys).unwrap_or_default().split(',').map(str::trim).collect();
+        if !options.contains(&option) {
+            options.retain(|other| !other.is_empty() && other.split('=').next() != option.split('=').next());
+            options.push(option);
+            let value = Node::Scalar(Scalar::string(&options.join(",")));
+            Path(keys.map(|key| Element::Key(key.into())).into()).set(object, value)?;
+            has_changed = true;
+        }
+    }
+    Ok(has_changed)
+}
