@@ -101,6 +101,10 @@ fn others<'a>(view: &View, answer: &'a Answer) -> Vec<Suspect<'a>> {
     let own = view.record.committed.as_ref().and_then(|release| release.commit.as_ref());
     let later =
         history.iter().position(|commit| Some(&commit.id) == own || link == Some(&release::link_to(view, &commit.id)));
+    // After the merge of an old clone, the log has that merge in place of the release's commit.
+    let own_files = fields::files(&view.target.fields);
+    let carrier = history.iter().rposition(|commit| commit.files.iter().any(|file| own_files.contains(file)));
+    let carrier = carrier.filter(|_| later.is_none() && !history.iter().any(is_release));
     let is_good = |commit: &LoggedCommit| {
         let link = release::link_to(view, &commit.id);
         good.iter().any(|good| commit.id.starts_with(&good.id) && good.link.as_ref().is_none_or(|own| *own == link))
@@ -108,7 +112,11 @@ fn others<'a>(view: &View, answer: &'a Answer) -> Vec<Suspect<'a>> {
     let suspects = history.iter().enumerate().filter(|(_, commit)| !is_release(commit) && !is_good(commit)).filter_map(
         |(position, commit)| {
             let nearness = commit.files.iter().filter_map(nearness).max()?;
-            Some(Suspect { commit, nearness, is_later: later.is_none_or(|later| position < later) })
+            Some(Suspect {
+                commit,
+                nearness,
+                is_later: carrier != Some(position) && later.is_none_or(|later| position < later),
+            })
         },
     );
     suspects.collect()

@@ -200,6 +200,12 @@ fn v23_a_crash_names_its_suspects_while_a_release_is_on_its_way() {
 }
 
 #[test]
+fn v97_the_merge_of_an_old_clone_is_no_change_of_configuration() {
+    let world = story("prod has two releases", &[MergeOldClone, CrashProd], "1.1.0", "");
+    assert!(!world.told().contains("has changed the configuration"), "{}", world.told());
+}
+
+#[test]
 fn v35_a_release_does_not_replace_the_revert_of_components() {
     story("the project has components", &[ReleaseCrashingInProd, Merge, Release, Merge], "1.2.0", "");
 }
