@@ -93,7 +93,7 @@ fn the_work_of_a_release_continues_in_its_directory() {
         let registry_flag = of_applications.as_deref().map(applications::registry_flag);
         flags.extend(registry_flag.as_deref());
         let dev = Dev::start_by(program, &flags);
-        dev.konfidence(&["approve", "test-to-prod-1", "--wait"]).ok();
+        dev.konfidence(&["approve", "test-to-prod-1", "-m", "1.0.0 needs no wait", "--wait"]).ok();
         assert_eq!(dev.vector_of("bakery-eu", "prod"), vector("1.0.0"));
         dev.publish("2.0.0");
         dev.until_promotion_is("menu-to-dev-3", "Succeeded");

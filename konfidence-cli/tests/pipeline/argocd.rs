@@ -175,6 +175,7 @@ impl Story<'_> {
         self.a_degraded_stage_is_rolled_back();
         self.a_failed_sync_degrades();
         self.a_failed_sync_is_tried_again();
+        self.what_fails_upstream_is_held();
         self.errors_of_argo_cd_are_not_health();
         let rows = rows.lock().unwrap().iter().copied().filter(|row| *row != "other").collect::<Vec<_>>();
         assert_eq!(
@@ -238,6 +239,21 @@ impl Story<'_> {
         assert!(self.world.until_entry("till-dev", 3, "digest")["endedTime"].is_null());
     }
 
+    /// K46
+    fn what_fails_upstream_is_held(&self) {
+        self.edit("order till-staging", &json!({"values": {"replicas": 4}}));
+        self.world.until_reason(
+            "servings/till-staging",
+            "UpstreamDeployed=NotDeployedUpstream",
+            "not healthy with it now",
+        );
+        self.world.sh("konfidence pipeline promote till-dev r2");
+        self.roll_out("till-dev", 2, "1.1.0", "healthy");
+        self.until_row("till-staging", 3, "progressing");
+        self.roll_out("till-staging", 3, "1.1.0", "healthy");
+        self.world.until_entry("till-staging", 3, "healthyTime");
+    }
+
     fn errors_of_argo_cd_are_not_health(&self) {
         let world = self.world;
         self.script("till-staging", "0s unreachable");
@@ -245,9 +261,9 @@ impl Story<'_> {
             world.sh("kubectl -n argocd delete secret registry");
         }
         self.edit("order till-staging", &json!({"values": {"replicas": 5}}));
-        self.until_row("till-staging", 3, "uncompared");
+        self.until_row("till-staging", 4, "uncompared");
         self.until_target("till-staging", "Progressing", "ComparisonError");
-        assert!(world.until_entry("till-staging", 3, "digest")["healthyTime"].is_null());
+        assert!(world.until_entry("till-staging", 4, "digest")["healthyTime"].is_null());
 
         self.script("till-staging", "0s rejected");
         self.edit("order till-staging", &json!({"targetNamespace": "forbidden"}));

@@ -180,7 +180,10 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
 fn doubt(history: &[HistoryEntry], revision: &str) -> Option<&'static str> {
     ablate!(DegradedQualifies | PausesCount => return None);
     let is_healthy = |it: &HistoryEntry| it.is_open() && it.healthy_time.is_some() && it.paused_since.is_none();
-    let failure = history.first().filter(|it| !is_healthy(it)).map(|_| "is not healthy with it now");
+    let failure = history
+        .first()
+        .filter(|it| !is_healthy(it) && !it.ended(EndReason::Superseded))
+        .map(|_| "is not healthy with it now");
     let versions = history.iter().map(|it| &*it.product_revision).collect();
     Source { versions, failure }.doubt(revision).map(|doubt| match doubt {
         Doubt::Fails(text) => text,
