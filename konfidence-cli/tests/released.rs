@@ -88,7 +88,10 @@ fn the_work_of_a_release_continues_in_its_directory() {
         let mut program = crate::support::konfidence();
         program.env("PATH", tools::path());
         let simulated = ["--simulate-kratix", "--simulate-deployer", "--simulate-gateway", "--simulate-argocd"];
-        let mut flags = [&simulated[..], &["--data-dir", data.to_str().expect("text")]].concat();
+        // Releases without a registry stored no gateway. A deployer could serve none of their Stages, and would
+        // thereby hold every promotion from them.
+        let simulated = if registry.is_some() { &simulated[..] } else { &simulated[..1] };
+        let mut flags = [simulated, &["--data-dir", data.to_str().expect("text")]].concat();
         let of_applications = address.filter(|_| data.with_file_name("books").exists());
         let registry_flag = of_applications.as_deref().map(applications::registry_flag);
         flags.extend(registry_flag.as_deref());
