@@ -24,7 +24,7 @@ const KINDS: &[(&str, &[&str])] = &[
     ("redis.redis.opstreelabs.in", &["Redis", "RedisCluster", "RedisReplication"]),
 ];
 
-/// Those of them that stand for no data of their own.
+/// The operators' kinds that hold no data themselves, such as users and grants.
 pub const WITHOUT_DATA: [&str; 7] = ["Exchange", "Grant", "ImageCatalog", "KafkaUser", "Permission", "Pooler", "User"];
 
 /// Returns whether an operator runs a database or a broker for this kind, or creates something in one.

@@ -33,7 +33,7 @@ pub(super) struct Risk {
     /// What the comment has to name. Nothing: it is only a warning.
     pub(super) names: Vec<String>,
     pub(super) is_hotfix: bool,
-    /// Whether that name is the code of the review.
+    /// Whether the comment has to contain the review's code to accept this risk.
     pub(super) needs_code: bool,
 }
 

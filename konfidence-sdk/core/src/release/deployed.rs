@@ -36,7 +36,7 @@ pub type NamedStage = (String, Arc<Stage>);
 pub struct Failure {
     /// A sentence about "this vector", without a remedy.
     pub text: String,
-    /// It was known by then.
+    /// When the failure was reported. Only an approval given after that accepts it.
     pub since: Timestamp,
     pub is_in_source: bool,
 }

@@ -16,7 +16,7 @@ pub(super) struct Secret {
     is_waived: bool,
 }
 
-/// Those of one render, by name and namespace.
+/// The unencrypted Secrets of one render, by name and namespace.
 pub(super) type Secrets = BTreeMap<(String, String), Secret>;
 
 /// Returns the entry of `object` in [`Secrets`], if it has one.

@@ -29,7 +29,7 @@ pub(crate) struct Member {
     pub(crate) viewed: Phase,
     /// Whether a planned step opens its source gate. The phase follows in the next decision (R3).
     pub(crate) is_opening: bool,
-    /// Whether this decision closes that gate.
+    /// Whether this decision closes its source gate.
     pub(crate) is_closing: bool,
 }
 

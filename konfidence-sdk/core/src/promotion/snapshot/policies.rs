@@ -40,7 +40,8 @@ impl Promotions {
         _ = self.inbox.policies.0.set(Policies { store: Box::new(store), is_optional: false });
     }
 
-    /// Does the same, unless the server forbids that list. The chart grants it wherever it runs the domain `policy`.
+    /// Like `await_policies`, but assumes that there are no policies if it may not list them. The chart grants that
+    /// permission wherever it runs the domain `policy`.
     #[doc(hidden)]
     pub fn await_permitted_policies(&self, store: impl ObjectStore<StagePolicy> + 'static) {
         _ = self.inbox.policies.0.set(Policies { store: Box::new(store), is_optional: true });
