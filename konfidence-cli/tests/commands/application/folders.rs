@@ -245,13 +245,36 @@ fn d254_a_clouds_key_needs_no_secret_of_the_team() {
 }
 
 #[test]
-fn d121_a_stage_that_calls_the_database_of_another_is_not_pushed() {
-    let files = "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {ports: [{port: 5432}]}}\n---\n\
-        {apiVersion: v1, kind: ConfigMap, metadata: {name: a}, data: {url: 'postgres://db.shop-prod:5432'}}";
-    let Some(work) = Work::with(&[("app/a.yaml", files)]).map(Work::serving) else { return };
+fn d121_a_call_to_another_stage_is_pushed_only_with_a_waiver() {
+    // The files have no Service `db-rw`, because an operator creates it.
+    let job = JOB.replace("image: a", "image: a, args: ['postgres://db-rw.shop-prod:5432']");
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG), ("app/b.yaml", &job)]).map(Work::serving) else { return };
     work.sh("init; kubectl apply -f setup.yaml").ok();
-    assert_refused(&work.sh("konfidence push"), &["in the stage dev, ConfigMap a calls db.shop-prod"]);
-    work.sh("sed -i s/db.shop-prod/db/ app/a.yaml; konfidence push").ok();
+    let waiver = "waivers: {Job migrate: [address]}";
+    assert_refused(
+        &work.sh("konfidence push --no-pin"),
+        &["in the stage dev, Job migrate calls db-rw.shop-prod", waiver],
+    );
+    work.sh(&format!("echo '{waiver}' >>konfidence.yaml; konfidence push --no-pin")).ok();
+}
+
+#[test]
+fn d121_the_api_server_belongs_to_no_stage() {
+    let config = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: default}, \
+        data: {url: 'https://kubernetes.default.svc'}}";
+    let Some(work) = Work::with(&[("app/a.yaml", config)]).map(Work::serving) else { return };
+    work.sh("init; kubectl apply -f setup.yaml; konfidence push").ok();
+}
+
+#[test]
+fn d8_a_password_in_a_secret_with_lookup_is_not_pushed() {
+    let secret = r#"{{ $old := lookup "v1" "Secret" .Release.Namespace "db" }}
+        {apiVersion: v1, kind: Secret, metadata: {name: db}, data: {password: {{ .Values.password | b64enc }},
+        admin: {{ dig "data" "admin" (randAlpha 9 | b64enc) $old }} } }"#;
+    let files = [CHART, ("app/templates/a.yaml", secret), ("values.yaml", "password: rye-4-bread")];
+    let Some(work) = Work::with(&files).map(Work::serving) else { return };
+    work.sh("init --values values.yaml; kubectl apply -f setup.yaml").ok();
+    assert_refused(&work.sh("konfidence push"), &["can read the value password", "plainSecrets: [db]"]);
 }
 
 #[test]

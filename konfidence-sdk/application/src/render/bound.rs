@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_impact::rules::Rule;
 
 use crate::config::Config;
 use crate::object::json::{fields, visit_texts};
@@ -13,13 +14,9 @@ use crate::stage::RenderedStage;
 const MAX_NAMED: usize = 8;
 
 pub(super) fn warn(config: &Config, stage: &mut RenderedStage) {
-    let of_stages = config.stages.iter().map(|(name, entry)| config.namespace(name, entry));
-    let mut others: BTreeSet<_> = of_stages.chain(stage.moved_from.clone()).collect();
-    others.remove(stage.namespace());
-    let services: BTreeSet<_> = stage.objects.iter().filter(|it| it.is(Kind::Service)).map(Object::name).collect();
-
+    let services = service_names(stage);
     let mut warnings = Vec::new();
-    for other in &others {
+    for other in &other_namespaces(config, stage) {
         let was_moved = stage.moved_from.as_ref() == Some(other);
         let describe = |object: &Object| {
             let tie = tie_by_kind(object).filter(|_| was_moved).or_else(|| tie_by_text(object, other, &services))?;
@@ -39,42 +36,49 @@ pub(super) fn warn(config: &Config, stage: &mut RenderedStage) {
     stage.warnings.extend(warnings);
 }
 
-/// Refuses a stage that has a Service, and calls the one of that name in another stage's namespace, as with `db.live`.
+/// Refuses a stage that calls a Service in one of its [other namespaces](other_namespaces), as with `db.live`. That is a guess
+/// from text, so a waiver of the rule `address` lets an object pass.
 pub(crate) fn refuse_crossed_calls(config: &Config, stages: &[RenderedStage]) -> Result<(), String> {
     for stage in stages {
-        let services: BTreeSet<_> = stage
-            .objects
-            .iter()
-            .filter(|it| it.is(Kind::Service) && it.json()["spec"]["type"] != "ExternalName")
-            .map(Object::name)
-            .collect();
-        for (name, entry) in &config.stages {
-            let other = config.namespace(name, entry);
-            for object in stage.objects.iter().filter(|_| other != stage.namespace()) {
-                let mut called = None;
-                visit(object, &mut |field, text| {
-                    let is_own = |host: &&str| {
-                        host.split('.')
-                            .take_while(|label| *label != other)
-                            .last()
-                            .is_some_and(|it| services.contains(it))
-                    };
-                    called = called
-                        .take()
-                        .or_else(|| host_in(text, field, &other, &services).filter(is_own).map(str::to_owned));
-                });
-                if let Some(host) = called {
-                    return Err(format!(
-                        "in the stage {}, {} calls {host}, which is the Service of the stage {name}, and not its own: drop the \
-                         namespace from that name, or give the stage files or values of its own",
-                        stage.name,
-                        object.title()
-                    ));
-                }
+        let others = other_namespaces(config, stage);
+        let services = service_names(stage);
+        let waivers: BTreeSet<_> = stage.objects.iter().flat_map(Object::waivers).collect();
+        let rule = Rule::Address.name();
+        for object in stage.objects.iter().filter(|object| !waivers.contains(&(rule, object.title()))) {
+            let call = others.iter().find_map(|other| Some((host_called(object, other, &services)?, other)));
+            if let Some((host, other)) = call {
+                let title = object.title();
+                return Err(format!(
+                    "in the stage {}, {title} calls {host}, which is in the namespace {other} and not in the stage's own: drop \
+                     the namespace from that name, or give the stage files or values of its own; if that name is intended, \
+                     add `waivers: {{{title}: [{rule}]}}` to konfidence.yaml",
+                    stage.name
+                ));
             }
         }
     }
     Ok(())
+}
+
+/// Returns the namespaces of the other stages, and the one that the manifests of `stage` were written for.
+fn other_namespaces(config: &Config, stage: &RenderedStage) -> BTreeSet<String> {
+    let of_stages = config.stages.iter().map(|(name, entry)| config.namespace(name, entry));
+    of_stages.chain(stage.moved_from.clone()).filter(|other| other != stage.namespace()).collect()
+}
+
+fn service_names(stage: &RenderedStage) -> BTreeSet<&str> {
+    stage.objects.iter().filter(|object| object.is(Kind::Service)).map(Object::name).collect()
+}
+
+/// Returns the first host in `namespace` that a text of `object` has.
+fn host_called(object: &Object, namespace: &str, services: &BTreeSet<&str>) -> Option<String> {
+    let mut host = None;
+    visit(object, &mut |field, text| {
+        if host.is_none() && text.contains(namespace) {
+            host = host_in(text, field, namespace, services).map(str::to_owned);
+        }
+    });
+    host
 }
 
 /// Calls `look` with each field and text of `object` that may be an address.
@@ -105,14 +109,12 @@ fn tie_by_kind(object: &Object) -> Option<String> {
 
 /// Returns how a text in an object names `namespace`.
 fn tie_by_text(object: &Object, namespace: &str, services: &BTreeSet<&str>) -> Option<String> {
-    let mut tie = None;
-    let mut look = |field: &str, text: &str| {
-        if tie.is_none() && text.contains(namespace) {
-            let call = host_in(text, field, namespace, services).map(|host| format!("calls {host}"));
-            tie = call.or_else(|| names(text, field, namespace).then(|| format!("names it in {field}")));
+    let mut tie = host_called(object, namespace, services).map(|host| format!("calls {host}"));
+    visit(object, &mut |field, text| {
+        if tie.is_none() && text.contains(namespace) && names(text, field, namespace) {
+            tie = Some(format!("names it in {field}"));
         }
-    };
-    visit(object, &mut look);
+    });
     tie
 }
 
@@ -122,6 +124,8 @@ fn host_in<'a>(text: &'a str, field: &str, namespace: &str, services: &BTreeSet<
     words.find(|word| {
         let labels: Vec<_> = word.split('.').collect();
         match labels[..] {
+            // The API server is the same for every namespace.
+            ["kubernetes", "default", ..] => false,
             [.., service, last] if last == namespace && !service.is_empty() => {
                 let has_port = text.split(&format!("{word}:")).skip(1).any(|rest| rest.starts_with(char::is_numeric));
                 let is_in_address =

@@ -68,7 +68,7 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<Exposed> {
         visit_texts(value, last, &mut |key, text| {
             if !is_reference && is_secret(key, text) {
                 let within = if key == last { String::new() } else { format!(" ({key})") };
-                exposed.push(Exposed::new(format!("the value {}{within}", path_of(&keys)), None));
+                exposed.push(Exposed::new(format!("the value {}{within}", path_of(&keys)), secret_with(stage, text)));
                 named_texts.insert(text);
             }
         });
@@ -97,6 +97,12 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<Exposed> {
         );
     }
     exposed
+}
+
+/// Returns the Secret into which a chart puts the value `text`.
+fn secret_with<'a>(stage: &'a RenderedStage, text: &str) -> Option<&'a Object> {
+    let mut secrets = stage.objects.iter().filter(|object| object.is(Kind::Secret));
+    secrets.find(|secret| secret.entries().iter().any(|(_, entry)| *entry == text))
 }
 
 fn variables(object: &Object) -> impl Iterator<Item = (&str, &str)> {
