@@ -71,3 +71,14 @@ fn d141_the_commit_and_the_run_are_shown_and_are_no_part_of_the_vector() {
     let dialog = format!("curl -sS 'http://{}/p/shop/flows/to-prod?dialog=approve&of=to-prod-2'", work.console);
     eventually("the approval has it", || work.sh(&dialog).ok().contains(link));
 }
+
+#[test]
+fn d157_a_rolled_back_image_needs_its_approvers_consent() {
+    let Some(work) = super::hotfixes::shop() else { return };
+    work.sh("konfidence approve to-prod-3 --as anna --wait; konfidence rollback stage/prod --as anna -m slow --wait
+        konfidence push --project shop --image web=$R/web:2 --version 1.1.0 --wait")
+        .ok();
+    let refused = work.sh("konfidence approve to-prod-5 --as anna");
+    assert_refused(&refused, &["cart:3, which this stage has rolled back from", "-m 'releases 1.1.0'"]);
+    work.sh("konfidence approve to-prod-5 --as anna -m 'releases 1.1.0' --wait").ok();
+}
