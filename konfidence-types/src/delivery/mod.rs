@@ -95,6 +95,8 @@ pub mod condition_type {
     pub const RETURN_INCOMPLETE: &str = "ReturnIncomplete";
     /// Stage and VectorDeployment: what else a user should know about the application, such as a missing right.
     pub const REMARKS: &str = "Remarks";
+    /// In an agent's cluster: the pods of the vector keep crashing soon after its activation. The hub acts on it (L36).
+    pub const WATCH_FAILED: &str = "WatchFailed";
     /// Stage and VectorDeployment: a person has changed workloads since the last release. The message lists the changes (D282).
     pub const CHANGED_BY_HAND: &str = "ChangedByHand";
     /// Stage and VectorDeployment: a hook or a migration has failed, and the same push would try it once more (D286).

@@ -10,7 +10,7 @@ use konfidence_types::ServingReason::{
 };
 use konfidence_types::delivery::condition_type::{
     CHANGED_BY_HAND, HOOK_FAILED, IMPACT, IN_PLACE, REMARKS, RETURN_INCOMPLETE, SHARED_NAMESPACE, SIDE_BY_SIDE,
-    VECTOR_DEPLOYED,
+    VECTOR_DEPLOYED, WATCH_FAILED,
 };
 use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
@@ -96,6 +96,7 @@ impl Rules<'_> {
             (COMMIT, None),
             (UNREADY, None),
             (HOOK_FAILED, None),
+            (WATCH_FAILED, None),
             (RETURN_INCOMPLETE, active),
             (CHANGED_BY_HAND, active),
             (REMARKS, active),

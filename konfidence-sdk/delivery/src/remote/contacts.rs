@@ -13,10 +13,11 @@ use konfidence_sdk_core::kernel::{
     CacheScope, Changed, CheckResult, Decision, Domain, Facts, Keys, KindUse, KindVisitor, NoCheck, NoEffect, Notes,
     Plan, Reader, Step, Write, domain_store, keys,
 };
+use konfidence_sdk_core::release::recall;
 use konfidence_sdk_core::store::{Index, Key, ObjectRef, Query, StoreError};
 use konfidence_types::cluster::ClusterReason::{self, ClusterChanged, InContact, UnknownCluster};
 use konfidence_types::cluster::lease::{DURATION, PREFIX};
-use konfidence_types::cluster::{CLUSTER, CONNECTED};
+use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::{Conditions, Stage};
@@ -57,6 +58,7 @@ impl Contacts {
 pub enum Action {
     Assign,
     Record,
+    Recall,
     Report,
 }
 
@@ -102,6 +104,15 @@ impl Snapshot {
                 format!("the agent of the cluster {cluster} was in contact less than {DURATION} s ago{rivalry}"),
             )
         })
+    }
+
+    /// Has a vector rolled back or held that the agent reports as crashing. The hub's own record says where it goes (L36).
+    fn recall(&self, now: Timestamp) -> Option<Step<Contacts>> {
+        if !self.stage.has(&CLUSTER) || !self.stage.is(CONNECTED) || self.stage.is(HELD) {
+            return None;
+        }
+        let (write, event) = recall::follow(STYLE, &self.stage, records::reported_crash(&self.stage), now)?;
+        Some(Step::write(Action::Recall, write).with_events(event))
     }
 
     fn report(&self, now: Timestamp) -> Option<Step<Contacts>> {
@@ -179,7 +190,7 @@ impl Domain for Contacts {
         }
         records::update(&mut annotated, facts.now);
         if annotated.annotations() == stage.annotations() {
-            plan.steps.extend(snapshot.report(facts.now));
+            plan.steps.extend(snapshot.report(facts.now).or_else(|| snapshot.recall(facts.now)));
         } else {
             let action = if cluster == stage.value(&CLUSTER) { Action::Record } else { Action::Assign };
             plan.push(Step::write(action, Write::edit(stage, |it| it.metadata = annotated.metadata)));

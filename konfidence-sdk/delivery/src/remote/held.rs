@@ -7,7 +7,7 @@ use konfidence_types::cluster::{AgentNotes, Anchor, CONNECTED, ClusterReason, HE
 use konfidence_types::delivery::AnsweringReason::SeveralVectors;
 use konfidence_types::delivery::condition_type::{
     ACTIVE_VECTOR_DOWN, ANSWERING, CHANGED_BY_HAND, CHECKING, DEPLOYMENT_FAILING, GATEWAY_PENDING, HOOK_FAILED, IMPACT,
-    REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE,
+    REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE, WATCH_FAILED,
 };
 use konfidence_types::gateway::HttpRoute;
 use konfidence_types::{Conditions, Stage, StageStatus};
@@ -18,7 +18,7 @@ use super::{note_unknown, rollback};
 use crate::steps::STYLE;
 
 /// The conditions that describe the cluster, and that nothing brings up to date during a hold.
-const OUTDATED: [&str; 13] = [
+const OUTDATED: [&str; 14] = [
     ACTIVE_VECTOR_DOWN,
     ANSWERING,
     CHECKING,
@@ -32,6 +32,7 @@ const OUTDATED: [&str; 13] = [
     RETURN_INCOMPLETE,
     RETURNED,
     SIDE_BY_SIDE,
+    WATCH_FAILED,
 ];
 
 pub(super) fn status(

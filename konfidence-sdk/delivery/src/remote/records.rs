@@ -4,8 +4,11 @@ use jiff::Timestamp;
 use konfidence_sdk_core::condition::{cut, foreign};
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, Journal};
 use konfidence_sdk_core::internal::marks::remote::{ACTIVATED, MAX_ACTIVATED, TAKEN_BACK, activated};
-use konfidence_sdk_core::internal::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation};
+use konfidence_sdk_core::internal::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation, vector_history};
+use konfidence_sdk_core::release::recall::Crash;
+use konfidence_sdk_core::release::way_back::is_earlier;
 use konfidence_types::cluster::{CLUSTER, HELD, LocalRollback};
+use konfidence_types::delivery::condition_type::WATCH_FAILED;
 use konfidence_types::history::ReleaseOverride;
 use konfidence_types::{Conditions, Stage};
 
@@ -35,6 +38,20 @@ pub(super) fn update(stage: &mut Stage, now: Timestamp) {
     let is_active = stage.active().is_some_and(|record| (&record.vector, record.stage_generation) == wanted);
     let vectors = activated(stage, &stage.spec.vector, is_active);
     stage.put(&ACTIVATED, Some(&vectors));
+}
+
+/// Returns the crash that the agent reports of the vector that `stage` asks for (L36).
+pub(super) fn reported_crash(stage: &Stage) -> Option<Crash> {
+    let report = stage.condition(WATCH_FAILED)?;
+    let activated = vector_history(stage);
+    let had: Vec<_> = activated.iter().map(String::as_str).collect();
+    let is_current = report.status == "True" && report.observed_generation == stage.metadata.generation;
+    if !is_current || had.first() != Some(&stage.spec.vector.as_str()) {
+        return None;
+    }
+    // Otherwise repeated reports could take the Stage back through its whole history.
+    let is_return = had.get(1).is_some_and(|previous| is_earlier(&had, &stage.spec.vector, previous));
+    Some(Crash { cause: foreign(&report.message), rolls_back: report.reason == Crash::ROLL_BACK && !is_return })
 }
 
 /// Enters the rollbacks of its cluster into the journal, from which the history and the notifiers learn of them. One entry has

@@ -86,3 +86,22 @@ fn l27_the_cluster_takes_no_vector_from_the_status_or_from_a_child() {
     world.live(10);
     assert_eq!((world.state().0, world.anchored().answering), (2, vec![vector(2)]));
 }
+
+#[test]
+fn l36_reports_of_a_crash_take_a_stage_back_only_once() {
+    let mut world = remote();
+    (2..4).for_each(|version| world.release(version));
+    for _ in 0..2 {
+        let stage = world.get::<Stage>("prod");
+        let mut conditions = stage["status"]["conditions"].as_array().unwrap().clone();
+        let mut report = conditions.iter().find(|it| it["type"] == "Ready").unwrap().clone();
+        json_patch::merge(&mut report, &yaml("type: WatchFailed, reason: RollBack"));
+        conditions.push(report);
+        world.write::<Stage>("prod", json!({"status": {"conditions": conditions}}));
+        world.down.push("agent");
+        world.renew("");
+        world.wait(1);
+        world.live(60);
+        assert_eq!(world.state(), (2, 2, 100));
+    }
+}

@@ -168,13 +168,15 @@ pub(super) fn take_over(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
     let release = Release { contents: inspection.contents.clone(), ..release.clone() };
     pass.next.releases.insert(attempt.id.clone(), release.clone());
     // A pin would only restart the stores of an installation that is taken over (D24).
+    let is_marked = pass.view.stage.value(&ADOPTED) == Some(true);
     if pass.next.installed.is_none() {
-        let is_marked = pass.view.stage.value(&ADOPTED) == Some(true);
-        let is_spared = |pin: &&Pin| (is_marked && pin.only_pins_store) || inspection.adopted.contains(pin);
+        // If the namespace cannot be read, any store may run already.
+        let may_run = is_marked || inspection.access == Access::Denied;
+        let is_spared = |pin: &&Pin| (may_run && pin.only_pins_store) || inspection.adopted.contains(pin);
         pass.next.adopted = release.plan.images.iter().filter(is_spared).cloned().collect();
     }
-    let is_presumed_empty =
-        inspection.access != Access::Granted && pass.next.installed.is_none() && pass.next.adopted.is_empty();
+    let is_known_to_run = is_marked && !pass.next.adopted.is_empty();
+    let is_presumed_empty = inspection.access != Access::Granted && pass.next.installed.is_none() && !is_known_to_run;
     let early = EarlyObjects {
         is_first: release.contents.has_first_stores && (inspection.is_empty || is_presumed_empty),
         successors: inspection.successors.clone(),

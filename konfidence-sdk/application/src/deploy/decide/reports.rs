@@ -16,7 +16,7 @@ use kube::core::ResourceExt;
 
 use super::attempt::FETCHING;
 use super::pass::Pass;
-use super::{copies, observation, remarks};
+use super::{copies, observation, remarks, watch};
 use crate::deploy::flux::{Role, Slot};
 use crate::deploy::progress::Progress;
 use crate::deploy::record::{Attempt, Installed, Phase, Return, RunningCopy, Way, name_of_copy};
@@ -52,6 +52,7 @@ fn report(pass: &Pass<'_>, deployment: &VectorDeployment, (reason, message): Ver
     notes.stall(READY, needs_user(reason));
     note_step(pass, &mut notes, &id);
     remarks::note(pass, &mut notes, &id);
+    watch::note(pass, &mut notes, &id);
 
     let mut status = deployment.status.clone().unwrap_or_default();
     status.conditions = notes.conditions;

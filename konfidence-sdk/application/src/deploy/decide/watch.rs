@@ -4,44 +4,50 @@ use jiff::Timestamp;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::STYLE;
-use konfidence_sdk_core::internal::marks::{MARK, Marked, RECALLED, Recall, is_active, is_unproven, vector_history};
+use konfidence_sdk_core::internal::marks::remote::ACTIVATED;
+use konfidence_sdk_core::internal::marks::{Marked, Recall, is_active};
 use konfidence_sdk_core::internal::pods::troubles;
-use konfidence_sdk_core::release::recall::{self, DEFAULT_WATCH};
-use konfidence_sdk_core::release::way_back::way_back;
-use konfidence_types::cluster::CLUSTER;
+use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::release::recall::{self, Crash, DEFAULT_WATCH};
+use konfidence_types::delivery::condition_type::WATCH_FAILED;
 
 use super::drift;
 use super::pass::Pass;
 use crate::deploy::record::{Release, Way};
-use crate::deploy::steps::{self, Action, Step, Write};
+use crate::deploy::steps::{self, Action, Step};
 use crate::object::Object;
 
 /// Returns the write that asks promotion for that rollback, or that ends such a request.
 pub(super) fn step(pass: &Pass<'_>) -> Option<Step> {
-    let stage = &*pass.view.stage;
-    // An agent may not choose the vector of its Stage.
-    if stage.has(&CLUSTER) {
+    if is_in_agent(pass) {
         return None;
     }
-    let is_over = match Recall::of(stage) {
-        // Without a vector to go back to, it only holds the vector for as long as that crashes.
-        Some(recall) => {
-            recall.to.is_none() && pass.next.drift.crashing.is_none() && !is_unproven(stage, &recall.vector)
-        }
-        None if let Some((reason, is_own)) = failure(pass) => {
-            let earlier = way_back(stage, &vector_history(stage), &stage.spec.vector);
-            let to = earlier.into_iter().find(|it| is_own && it.flaw.is_none()).map(|it| it.vector);
-            let (write, event) = recall::request(STYLE, stage, &stage.spec.vector, to, &reason, pass.now);
-            return Some(steps::write(Action::Recall, write).event(event));
-        }
-        // The policies of a Stage need the request until the rollback runs, and then remove it.
-        None => stage.has(&RECALLED) && !stage.has(&MARK),
-    };
-    is_over.then(|| steps::write(Action::Recall, Write::edit(stage, |it| it.put(&RECALLED, None))))
+    let (write, event) = recall::follow(STYLE, &pass.view.stage, crash(pass), pass.now)?;
+    Some(steps::write(Action::Recall, write).with_events(event))
 }
 
-/// Returns how the watched release fails, and whether a rollback is known to be safe and to help.
-fn failure(pass: &Pass<'_>) -> Option<(String, bool)> {
+/// Reports the crash of the vector with this id to the hub, because an agent may not choose the vector of its Stage (L36).
+pub(super) fn note(pass: &Pass<'_>, notes: &mut Notes, id: &str) {
+    let is_reported = is_in_agent(pass) && pass.view.hindrance.is_none() && pass.view.active() == Some(id);
+    if is_reported && let Some(crash) = crash(pass) {
+        notes.set(WATCH_FAILED, true, crash.reason(), &crash.cause);
+    } else {
+        notes.remove(WATCH_FAILED);
+    }
+}
+
+/// An agent's store hides the annotation `cluster` from its domains, but not the hub's record of such a Stage.
+fn is_in_agent(pass: &Pass<'_>) -> bool {
+    pass.view.stage.has(&ACTIVATED)
+}
+
+/// Returns the crash of the watched release. One that has led to a recall counts for as long as it lasts.
+fn crash(pass: &Pass<'_>) -> Option<Crash> {
+    let Some(recall) = Recall::of(&pass.view.stage) else { return new_crash(pass) };
+    pass.next.drift.crashing.is_some().then_some(Crash { rolls_back: recall.to.is_some(), cause: recall.reason })
+}
+
+fn new_crash(pass: &Pass<'_>) -> Option<Crash> {
     let (stage, drift) = (&*pass.view.stage, &pass.next.drift);
     let crash = drift.crashing.as_ref()?;
     let (installed, release) = pass.next.installation()?;
@@ -71,7 +77,7 @@ fn failure(pass: &Pass<'_>) -> Option<(String, bool)> {
     };
     let reason =
         doubt.as_ref().map_or(crash.clone(), |doubt| format!("{crash}; it is not rolled back, because {doubt}"));
-    has_failed.then(|| (foreign(&reason), doubt.is_none()))
+    has_failed.then(|| Crash { cause: foreign(&reason), rolls_back: doubt.is_none() })
 }
 
 fn is_created_since(pod: &Object, since: Option<Timestamp>) -> bool {
