@@ -128,10 +128,7 @@ fn g62_a_late_response_and_a_wrong_body_count_against_the_vector() {
         let mut world = World::with(&format!(
             "rollout: {{steps: [{{traffic: 0, checks: [it]}}], checks: [{{name: it, http: {{server: gateway, path: /, {fields}}}}}]}}"
         ));
-        world.answer(move |request| {
-            let headers = request.headers.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-            Ok(changed(Response::new(200, body?), |it| it.headers = headers))
-        });
+        world.answer_through_gateway(200, body);
         world.publish("prod", 2);
         assert_eq!(world.state().0, if said.is_empty() { 2 } else { 1 }, "{fields}");
         assert_has(&json!(world.gates().rollout), said);
@@ -142,15 +139,11 @@ fn g62_a_late_response_and_a_wrong_body_count_against_the_vector() {
 fn g62_only_a_response_of_the_preview_counts() {
     for (status, is_preview, end) in [(200, true, (2, 2, 100)), (500, true, (1, 2, 0)), (200, false, (1, 2, 10))] {
         let mut world = checking("http: {server: gateway, path: /shop}");
-        world.answer(move |request| {
-            let headers = request
-                .headers
-                .iter()
-                .filter(|_| is_preview)
-                .map(|(name, value)| ((*name).to_owned(), value.clone()))
-                .collect();
-            Ok(changed(Response::new(status, ""), |it| it.headers = headers))
-        });
+        if is_preview {
+            world.answer_through_gateway(status, Ok(""));
+        } else {
+            world.answer(move |_| Ok(Response::new(status, "")));
+        }
         world.wait(310);
         assert_eq!(world.state(), end);
     }

@@ -113,14 +113,19 @@ fn r106_the_core_split_has_only_weights_and_passes_no_id_on() {
 
 #[test]
 fn r106_a_gateway_that_is_known_to_get_the_full_split_wrong_names_the_other() {
-    let mut world = World::with(STEPS);
-    world.write::<GatewayClass>("proxy", yaml("spec: {controllerName: io.cilium/gateway-controller}"));
-    world.publish("prod", 2);
-    assert_has(&world.rollout().failure.unwrap(), "x-vector-id on; set `ingress.split: Core`");
-    choose(&mut world, "Full");
-    world.retry().unwrap();
-    world.settle();
-    assert_eq!(world.rollout().failure, None);
+    for (controller, fault) in [
+        ("io.cilium/gateway-controller", "x-vector-id on"),
+        ("gateway.envoyproxy.io/gatewayclass-controller", "loses filters"),
+    ] {
+        let mut world = World::with(STEPS);
+        world.write::<GatewayClass>("proxy", json!({"spec": {"controllerName": controller}}));
+        world.publish("prod", 2);
+        assert_has(&world.rollout().failure.unwrap(), &format!("{fault}; set `ingress.split: Core`"));
+        choose(&mut world, "Full");
+        world.retry().unwrap();
+        world.settle();
+        assert_eq!(world.rollout().failure, None);
+    }
 }
 
 #[test]
@@ -159,6 +164,20 @@ fn r104_a_rollout_outlasts_a_bad_reference_and_a_new_gateway() {
     assert_has(&world.condition::<Stage>("prod", "Ready"), "does not exist; create it");
     world.write::<Gateway>("konfidence-router", json!({"spec": gateway["spec"], "status": gateway["status"]}));
     assert_eq!(world.state(), (1, 2, 10));
+}
+
+#[test]
+fn r108_a_preview_without_host_names_has_a_secret_value_too() {
+    let mut world = World::with(STEPS);
+    world.publish("prod", 2);
+    let id = world.rollout().id;
+    let value = |world: &World| world.route()["spec"]["rules"][1]["matches"][0]["headers"][1]["value"].clone();
+    assert_eq!(value(&world), world.get::<VectorActivation>(&id)["metadata"]["uid"]);
+
+    // An earlier release has begun the rollout with the vector id.
+    world.write::<VectorActivation>(&id, yaml("status: {routed: {preview: null}}"));
+    world.settle();
+    assert_eq!(value(&world), id);
 }
 
 #[test]

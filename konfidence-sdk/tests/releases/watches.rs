@@ -1,17 +1,9 @@
 //! The checks that go on after the commit, and the return from a vector that fails them.
 
-use konfidence_sdk::outgoing::{Request, Response};
 use konfidence_types::delivery::{EndpointSlice, VectorDeployment};
 
 use super::invariants::weights;
 use super::world::*;
-
-fn answering(status: u16) -> impl Fn(&Request) -> Result<Response, String> {
-    move |request| {
-        let headers = request.headers.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
-        Ok(changed(Response::new(status, ""), |it| it.headers = headers))
-    }
-}
 
 /// Returns a world in which version 2 has just become active, and test follows prod.
 fn watched(more: &str) -> World {
@@ -20,7 +12,7 @@ fn watched(more: &str) -> World {
     ));
     world.promote_onward();
     world.wait(121);
-    world.answer(answering(200));
+    world.answer_through_gateway(200, Ok(""));
     world.publish("prod", 2);
     world.wait(30);
     assert_eq!((world.state(), world.rollout().is_watched), ((2, 2, 100), true));
@@ -44,7 +36,7 @@ fn g53_a_vector_flows_on_only_after_its_watch() {
 fn g53_a_watch_runs_through_the_steps_too() {
     let mut world = watched("steps: [{traffic: 10, duration: 20s}],");
     world.wait(HOUR);
-    world.answer(answering(500));
+    world.answer_through_gateway(500, Ok(""));
     world.publish("prod", 3);
     assert_has(&world.rollout().failure.unwrap(), "check it failed at 10%");
 }
@@ -69,7 +61,7 @@ fn g54_a_failure_takes_the_stage_back_through_any_gate_wherever_the_controllers_
         world.policy("stop", "gates: [{name: stop, freeze: {}}, {name: vote, approvals: {required: 1}}]");
         world.write::<VectorPromotionConfig>("prod", yaml("spec: {requireApproval: true}"));
         world.settle();
-        world.answer(answering(500));
+        world.answer_through_gateway(500, Ok(""));
         *world.invariants.fuse.lock().unwrap() = Some(writes);
         world.wait(HOUR);
         assert_eq!(
@@ -109,10 +101,10 @@ fn g53_a_vector_that_is_not_ready_does_not_pass_its_watch() {
 fn g62_the_previous_vector_may_still_answer_right_after_the_commit() {
     let mut world = watched("");
     world.wait(HOUR);
-    world.answer(answering(404));
+    world.answer_through_gateway(404, Ok(""));
     world.publish("prod", 3);
     world.wait(10);
-    world.answer(answering(200));
+    world.answer_through_gateway(200, Ok(""));
     world.wait(HOUR);
     assert_eq!(onward(&world), vector(3));
 }
@@ -122,11 +114,11 @@ fn g54_a_kept_vector_needs_no_deployment_and_the_next_version_is_released_as_usu
     let mut world = watched("keepPrevious: 1h,");
     let kept = world.get::<Stage>("prod")["status"]["active"]["previous"].clone();
     world.down = vec!["deployer"];
-    world.answer(answering(500));
+    world.answer_through_gateway(500, Ok(""));
     world.wait(60);
     assert_eq!(json!(weights(&world.route())[0].0), kept);
     world.down.clear();
-    world.answer(answering(200));
+    world.answer_through_gateway(200, Ok(""));
     world.wait(60);
     world.publish("prod", 3);
     world.wait(HOUR);

@@ -9,8 +9,9 @@ use konfidence_sdk::application::Applications;
 use konfidence_sdk::policy::OverrideFor;
 use konfidence_sdk::promotion::Asked;
 use konfidence_types::cluster::Anchor;
-use konfidence_types::delivery::{EndpointSlice, Service, VectorDeployment};
+use konfidence_types::delivery::{EndpointSlice, Service, VectorActivation, VectorDeployment};
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
+use konfidence_types::policy::PREVIEW_HEADER;
 pub(super) use konfidence_types::policy::{Author, StagePolicy};
 use konfidence_types::{GoDuration, SourceRef, TargetRef};
 pub(super) use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig};
@@ -315,6 +316,20 @@ impl World {
 
     pub(super) fn answer(&self, answer: impl Fn(&Request) -> Result<Response, String> + Send + 'static) {
         self.outside.lock().unwrap().0 = Box::new(answer);
+    }
+
+    /// Answers as the Gateway does: it marks the response to a request that has the preview header of a vector.
+    pub(super) fn answer_through_gateway(&self, status: u16, body: Result<&'static str, &'static str>) {
+        let store = self.store.clone();
+        self.answer(move |request| {
+            let activations = store.collection::<VectorActivation>().list(None).items;
+            let previewed = activations.iter().find(|activation| {
+                let secret = &activation.json()["metadata"]["uid"];
+                request.headers.iter().any(|(name, value)| *name == PREVIEW_HEADER && secret == value)
+            });
+            let mark = previewed.map(|activation| (PREVIEW_HEADER.into(), activation.name().into()));
+            Ok(changed(Response::new(status, body?), |it| it.headers = mark.into_iter().collect()))
+        });
     }
 
     /// Takes the outgoing requests since the last call.

@@ -71,9 +71,9 @@ pub struct PromotionGates {
 pub struct RolloutState {
     /// The new vector.
     pub vector: String,
-    /// Its id, which is also the value of the preview header unless the stage has host names.
+    /// Its id.
     pub id: String,
-    /// The value of the preview header, if that is not the id. It is meant for testers, not for the public.
+    /// The value of the preview header. Absent: the id. It is meant for testers, not for the public.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preview: Option<String>,
     /// Identifies what an approver would continue: this step of this attempt, or its pause.

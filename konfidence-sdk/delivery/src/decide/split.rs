@@ -17,7 +17,11 @@ const RESPONSE_HEADERS: &str = "HTTPRouteResponseHeaderModification";
 const BACKEND_HEADERS: &str = "HTTPRouteBackendRequestHeaderModification";
 
 /// Controllers that get the full split wrong, although their class may not say so, and how.
-const KNOWN_FAULTS: [(&str, &str); 3] = [
+const KNOWN_FAULTS: [(&str, &str); 4] = [
+    (
+        "gateway.envoyproxy.io/gatewayclass-controller",
+        "Envoy Gateway loses some requests when a backend gains or loses filters",
+    ),
     (
         "io.cilium/gateway-controller",
         "Cilium keeps one filter of a weighted backend, and so passes a client's own x-vector-id on",
@@ -75,9 +79,12 @@ impl<'a> Rules<'a> {
             rules: &record.rules,
             options: Some(&record.options),
         });
+        // Anyone can compute a vector id, but a uid is random. A rollout that has begun with the id keeps it, because its
+        // Jobs would otherwise test the active vector.
+        let has_begun_with_id = routed_step(activation).is_some_and(|step| step.preview.is_none());
+        let secret = if has_begun_with_id { None } else { activation.uid() };
         Split {
-            // No edge removes the header from public requests. Anyone can compute a vector id, but a uid is random.
-            preview: activation.uid().filter(|_| !frame.hosts.is_empty()).unwrap_or_else(|| id.clone()),
+            preview: secret.unwrap_or_else(|| id.clone()),
             frame,
             active: active.unwrap_or_default(),
             candidate: Side { id, rules: &plan.rules, options: Some(&plan.options) },
