@@ -34,7 +34,7 @@ pub(super) const TARGETS_BY_GATEWAY: Index<DeploymentTarget> = Index::new("gatew
     DeploymentTarget::deserialize(target).ok().and_then(|it| it.gateway()).iter().map(place).collect()
 });
 
-/// Routes by the [`place`] of each parent, and by their [`claim`] there.
+/// Routes by the [`place`] of each parent, and by their [`claim`] there. One without host names also by its name.
 pub(super) const ROUTES_BY_GATEWAY: Index<HttpRoute> =
     Index::new("gateway", |route| HttpRoute::deserialize(route).map(|it| attachments(&it)).unwrap_or_default())
         .typed(attachments);
@@ -42,6 +42,7 @@ pub(super) const ROUTES_BY_GATEWAY: Index<HttpRoute> =
 fn attachments(route: &HttpRoute) -> Vec<String> {
     let name = route.name_any();
     let mut values: Vec<_> = route.gateways().flat_map(|gateway| [place(&gateway), claim(&name, &gateway)]).collect();
+    values.extend(route.spec.hostnames.is_empty().then_some(name));
     values.sort();
     values.dedup();
     values

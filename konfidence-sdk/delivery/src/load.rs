@@ -14,7 +14,7 @@ use konfidence_types::delivery::{
     DeploymentTarget, EndpointSlice, GatewayRef, Service, VectorDeployment, VectorMigration, label,
 };
 use konfidence_types::extension::DRAIN_PERIOD;
-use konfidence_types::gateway::{Gateway, GatewayClass};
+use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use kube::core::ResourceExt;
 
 use super::affected::{ROUTES_BY_GATEWAY, by_stage_name, claim};
@@ -23,6 +23,9 @@ use super::snapshot::{GatewayView, HostsView, LiveReads, Snapshot, StageView, Su
 use super::{DeliveryStore, Settings, Unit, claims, route_name, vector_id};
 
 type Read<'a> = Reader<'a, dyn DeliveryStore>;
+
+/// The controller that merges all its Gateways with the same port (R111).
+const TRAEFIK: &str = "traefik.io/gateway-controller";
 
 const SERVICES_OF_VECTOR: Index<Service> =
     Index::new("vector", |service| label_of(service, label::DEPLOYMENT_NAME)).labelled(label::DEPLOYMENT_NAME);
@@ -192,12 +195,28 @@ async fn gateway_view(read: &Read<'_>, reference: &GatewayRef, stage: &Key<Stage
     let mut namesakes = read.list(&claimed).await?.items;
     namesakes.retain(|route| route.metadata.namespace.as_deref() != Some(stage.namespace()));
     let features = class.found().map(|it| it.spec.supported_features.clone()).unwrap_or_default();
-    Ok(GatewayView {
-        gateway,
-        features,
-        controller: class.found().map(|it| it.spec.controller_name.clone()),
-        namesakes,
-    })
+    let controller = class.found().map(|it| it.spec.controller_name.clone());
+    let merged_namesakes =
+        if controller.as_deref() == Some(TRAEFIK) { namesakes_anywhere(&read, stage).await? } else { Vec::new() };
+    Ok(GatewayView { gateway, controller, features, namesakes, merged_namesakes })
+}
+
+/// Returns the routes without host names that other namespaces have for a stage of this name, each with its Gateway.
+async fn namesakes_anywhere(
+    read: &Read<'_>,
+    stage: &Key<Stage>,
+) -> Result<Vec<(Arc<HttpRoute>, Arc<Gateway>)>, StoreError> {
+    let mut namesakes = Vec::new();
+    for route in read.list(&Query::all().by(ROUTES_BY_GATEWAY, route_name(stage.name()))).await?.items {
+        let parent = route.gateways().next();
+        if let Some(parent) = parent
+            && route.metadata.namespace.as_deref() != Some(stage.namespace())
+        {
+            let gateway = read.get(&Key::<Gateway>::new(&parent.namespace, &parent.name)).await?;
+            namesakes.extend(gateway.found().map(|gateway| (route, gateway.clone())));
+        }
+    }
+    Ok(namesakes)
 }
 
 /// Adds to `snapshot` what `check` asks for. `read` is live.

@@ -72,6 +72,8 @@ pub(super) struct GatewayView {
     pub(super) features: Vec<String>,
     /// The routes of the stage's name in other namespaces that are attached to it.
     pub(super) namesakes: Vec<Arc<HttpRoute>>,
+    /// If its proxy merges Gateways: such routes without host names on any Gateway, each with that Gateway.
+    pub(super) merged_namesakes: Vec<(Arc<HttpRoute>, Arc<Gateway>)>,
 }
 
 /// What decides whether a stage may have the host names that it asks for. It is empty if it asks for none.

@@ -56,6 +56,8 @@ pub struct Listener {
     pub name: String,
     /// `HTTP`, `HTTPS`, or one that takes no HTTPRoute.
     pub protocol: String,
+    /// The port on which it listens.
+    pub port: i32,
     /// The host name that it takes, which may begin with `*.`. Absent: all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,

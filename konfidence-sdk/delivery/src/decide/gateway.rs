@@ -157,7 +157,37 @@ impl Rules<'_> {
             );
             return Some(Wait::new(HostOutsideListener, message).on(ObjectRef::of(found)));
         }
-        self.namesake(gateway).filter(|_| hosts.is_empty())
+        if !hosts.is_empty() {
+            return None;
+        }
+        self.namesake(gateway).or_else(|| self.namesake_on_port(gateway))
+    }
+
+    /// Returns the wait for a stage of the same name whose Gateway the proxy merges with `gateway` (R111).
+    ///
+    /// A route that is attached stays: two installations of the proxy may share a class, and then nothing collides.
+    fn namesake_on_port(&self, gateway: &GatewayRef) -> Option<Wait> {
+        let own = self.gateway(gateway)?;
+        let has_no_hosts = self.view.own_route().is_some_and(|route| route.spec.hostnames.is_empty());
+        if has_no_hosts && self.attached_gateway().as_ref() == Some(gateway) {
+            return None;
+        }
+        let holds = |rival: &HttpRoute, other: &Gateway| {
+            is_route_of_a_stage(rival, self.view.name())
+                && other.spec.gateway_class_name == own.spec.gateway_class_name
+                && rival.gateways().any(|parent| {
+                    was_accepted(rival, &parent, self.controller(gateway))
+                        && !entry_points(own, gateway).is_disjoint(&entry_points(other, &parent))
+                })
+        };
+        let mut namesakes = self.view.gateways.get(gateway)?.merged_namesakes.iter();
+        let (holder, _) = namesakes.find(|(rival, other)| holds(rival, other))?;
+        let holder = ObjectRef::of(&**holder);
+        let message = format!(
+            "{holder} already serves a stage of this name on the port of gateway {gateway}, and Traefik merges Gateways \
+             with the same port; give the stages host names, or give each landscape its own port or GatewayClass"
+        );
+        Some(Wait::new(StageNameCollision, message).on(holder))
     }
 
     /// Returns why a Gateway that exists can carry no route (R46).
@@ -253,6 +283,18 @@ impl Rules<'_> {
 
 fn has_backend_filters(route: &HttpRoute) -> bool {
     route.spec.rules.iter().flat_map(|rule| &rule.backend_refs).any(|backend| !backend.filters.is_empty())
+}
+
+/// Returns the port and the host name of each listener of `gateway` that `reference` can mean.
+fn entry_points<'g>(gateway: &'g Gateway, reference: &GatewayRef) -> BTreeSet<(i32, Option<&'g str>)> {
+    let is_meant = |listener: &&Listener| reference.section_name.as_ref().is_none_or(|name| *name == listener.name);
+    gateway
+        .spec
+        .listeners
+        .iter()
+        .filter(is_meant)
+        .map(|listener| (listener.port, listener.hostname.as_deref()))
+        .collect()
 }
 
 /// Returns whether two references can mean the same listener.

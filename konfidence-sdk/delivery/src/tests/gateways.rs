@@ -92,3 +92,26 @@ fn r44_two_stages_of_one_name_do_not_share_a_gateway() {
     world.pass();
     assert_eq!((parent(&world), world.stage("Serving")), (Value::Null, "False/StageNameCollision".into()));
 }
+
+#[test]
+fn r111_two_stages_of_one_name_do_not_share_a_port_of_traefik() {
+    const TRAEFIK: &str = "traefik.io/gateway-controller";
+    let listen = |world: &World, port: i32| {
+        let listeners = json!([{"name": "http", "protocol": "HTTP", "port": port}]);
+        world.patch::<Gateway>("konfidence-router", json!({"spec": {"listeners": listeners}}));
+    };
+    let mut world = World::serving();
+    listen(&world, 8000);
+    world.patch::<GatewayClass>("proxy", json!({"spec": {"controllerName": TRAEFIK}}));
+    let mut status = world.get::<HttpRoute>(ROUTE)["status"].clone();
+    status["parents"][0]["controllerName"] = TRAEFIK.into();
+    world.patch::<HttpRoute>(ROUTE, json!({"status": status}));
+
+    world.add_landscape("us");
+    listen(&world, 8000);
+    let id = world.begin("menu:1");
+    assert_eq!((world.phase(&id), parent(&world)), ("InProgress/StageNameCollision".into(), Value::Null));
+    listen(&world, 8001);
+    world.pass();
+    assert_eq!(parent(&world), "konfidence-router");
+}

@@ -64,7 +64,7 @@ impl NamedObjects for World {
     }
 
     fn key<K: Object>(&self, name: &str) -> Key<K> {
-        Key::new(if K::kind(&()) == "Namespace" { "" } else { self.namespace }, name)
+        Key::new(if matches!(&*K::kind(&()), "GatewayClass" | "Namespace") { "" } else { self.namespace }, name)
     }
 
     fn delete<K: Object>(&self, name: &str) {
