@@ -18,6 +18,11 @@ use super::record::Record;
 use super::{Deployer, MANAGER, template};
 
 type Row<K> = KindUse<K, Deployer>;
+
+pub(super) const RECORDS_BY_VECTOR: Index<ConfigMap> = Index::new("vector", |map| {
+    let record = ConfigMap::deserialize(map).ok().and_then(|map| Record::parse(&map));
+    Vec::from_iter(record.map(|record| record.vector))
+});
 type Keys = kernel::Keys<Deployer>;
 type Found = Result<Keys, StoreError>;
 
@@ -33,7 +38,8 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Deployer>) {
         .reading(&["/data"])
         .scoped(|deployer| CacheScope::Namespace(deployer.settings.namespace.clone()))
         .only_in(|deployer| &deployer.settings.namespace);
-    kinds.kind(template.trimmed(keep_templates_and_records).verbs([Create, Patch, Delete]));
+    kinds
+        .kind(template.trimmed(keep_templates_and_records).indexed([RECORDS_BY_VECTOR]).verbs([Create, Patch, Delete]));
     kinds.kind(Row::<Namespace>::live());
     kinds.kind(workloads::<OciRepository>());
     kinds.kind(workloads::<Kustomization>());

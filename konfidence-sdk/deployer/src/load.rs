@@ -14,10 +14,11 @@ use konfidence_sdk_core::store::{Key, Listed, Namespace, Query, StoreError};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{ASSISTED_TYPE, DeploymentTarget, VectorDeployment};
 use konfidence_types::deployer::DeployerReason::{InvalidTemplate, InvalidVector, Superseded, TemplateNotFound};
-use konfidence_types::deployer::TEMPLATE_LABEL;
+use konfidence_types::deployer::{TEMPLATE_LABEL, Workload};
 use konfidence_types::label;
 use kube::core::ResourceExt;
 
+use super::affected::RECORDS_BY_VECTOR;
 use super::placeholders::{Needs, Placeholders};
 use super::record::Record;
 use super::snapshot::{Origin, Reading, Slot, Subject, View, is_given_up, is_owned, keeps_its_objects};
@@ -81,7 +82,11 @@ async fn view(
         Ok(objects) => Ok(slots(read, key.namespace(), objects).await?),
         Err(verdict) => Err(verdict),
     };
-    let mut view = View { deployment, template, record_key, stored_record, origin, objects, vector: None };
+    let elsewhere = match (&origin, &objects) {
+        (Origin::Template(_), Ok(_)) => recorded_elsewhere(read, template.namespace(), &deployment).await?,
+        _ => Vec::new(),
+    };
+    let mut view = View { deployment, template, record_key, stored_record, origin, objects, vector: None, elsewhere };
     if !matches!(view.origin, Origin::Template(_)) || Needs::of(view.slots().map(|slot| &slot.wanted)).is_nothing() {
         return Ok(view);
     }
@@ -93,12 +98,41 @@ async fn view(
             view.vector = Some(Reading { effect: None, attempt: Some(attempt) });
         }
         (Ok(reference), attempt) => {
-            let namespace = read.get(&Key::<Namespace>::cluster(key.namespace())).await?;
-            let project = namespace.found().and_then(|it| it.labels().get(label::PROJECT)).cloned().unwrap_or_default();
+            let project = project_of(read, key.namespace()).await?.unwrap_or_default();
             view.vector = Some(Reading { effect: Some(ReadVector { reference, deployment: key, project }), attempt });
         }
     }
     Ok(view)
+}
+
+async fn project_of(read: &Read<'_>, namespace: &str) -> Result<Option<String>, StoreError> {
+    let namespace = read.get(&Key::<Namespace>::cluster(namespace)).await?;
+    Ok(namespace.found().and_then(|it| it.labels().get(label::PROJECT)).cloned())
+}
+
+/// Returns the objects in the project's other records of the vector of `deployment`, oldest first (R112).
+async fn recorded_elsewhere(
+    read: &Read<'_>,
+    template_namespace: &str,
+    deployment: &VectorDeployment,
+) -> Result<Vec<Workload>, StoreError> {
+    let own = Key::of(deployment);
+    let query = Query::within(template_namespace).by(RECORDS_BY_VECTOR, &deployment.spec.vector);
+    let mut records = read.list(&query).await?.items;
+    records.sort_by_key(|map| (map.creation_timestamp(), map.name_any()));
+    let mut objects = Vec::new();
+    for map in records {
+        let Some(other) = Record::deployment_of(&map).filter(|other| *other != own) else { continue };
+        // Another project must not choose what runs here.
+        let is_of_project = other.namespace() == own.namespace() || {
+            let project = project_of(read, own.namespace()).await?;
+            project.is_some() && project == project_of(read, other.namespace()).await?
+        };
+        if is_of_project && let Some(record) = Record::parse(&map) {
+            objects.extend(record.objects);
+        }
+    }
+    Ok(objects)
 }
 
 /// Returns the objects that `deployment` is to have, and where they come from.

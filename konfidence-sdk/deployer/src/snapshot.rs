@@ -48,6 +48,8 @@ pub(super) struct View {
     pub(super) objects: Result<Vec<Slot>, Verdict>,
     /// Set if the objects come from the template, and still have placeholders for the content of the vector.
     pub(super) vector: Option<Reading>,
+    /// If the objects come from the template: those that the project has recorded for this vector elsewhere, oldest first.
+    pub(super) elsewhere: Vec<Workload>,
 }
 
 impl View {

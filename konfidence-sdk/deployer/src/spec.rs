@@ -11,7 +11,6 @@ use super::WorkloadKind::{self, Application, HelmRelease, Kustomization, OciRepo
 /// Returns `wanted` with the digest that the tool has resolved its tag to, if it has no digest yet. Flux and Argo CD
 /// follow a tag that is pushed again, and would serve other content under the vector's id.
 pub(super) fn pinned(kind: WorkloadKind, wanted: &Value, stored: &Workload) -> Option<Value> {
-    let is_digest = |value: &Value| value.as_str().is_some_and(|text| text.parse::<Digest>().is_ok());
     // The status of an edited object may be about another artifact.
     let status = stored.status.as_ref().filter(|_| repaired(kind, wanted, stored) == stored.spec)?;
     let pin = match kind {
@@ -29,6 +28,29 @@ pub(super) fn pinned(kind: WorkloadKind, wanted: &Value, stored: &Workload) -> O
         _ => return None,
     };
     Some(merged(wanted, &pin))
+}
+
+/// Returns `wanted` with the digest to which `other`, a spec for the same `vector`, has pinned the same tag.
+pub(super) fn pinned_like(kind: WorkloadKind, wanted: &Value, other: &Value, vector: &str) -> Option<Value> {
+    let is_same = |pointer| wanted.pointer(pointer) == other.pointer(pointer);
+    let is_version = |tag: &Value| vector.rsplit(':').next() == tag.as_str();
+    let pin = match kind {
+        OciRepository if wanted["ref"]["digest"].is_null() && is_same("/url") && is_same("/ref/tag") => {
+            let digest = &other["ref"]["digest"];
+            is_digest(digest).then(|| json!({"ref": {"digest": digest}}))?
+        }
+        // The digest has replaced the other's tag, so only the vector's own version is known to be the same.
+        Application if is_same("/source/repoURL") && is_version(&wanted["source"]["targetRevision"]) => {
+            let digest = &other["source"]["targetRevision"];
+            is_digest(digest).then(|| json!({"source": {"targetRevision": digest}}))?
+        }
+        _ => return None,
+    };
+    Some(merged(wanted, &pin))
+}
+
+fn is_digest(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| text.parse::<Digest>().is_ok())
 }
 
 /// Returns `wanted` without its wait for healthy workloads. Each of Flux's few workers serves one object at a time, and

@@ -66,7 +66,7 @@ impl Rules<'_, '_> {
         let slots = self.view.objects.as_ref().map_err(Clone::clone)?;
         self.check_names(slots)?;
         let mut slots = self.with_content(slots)?;
-        record::pin(&mut slots);
+        record::pin(self.view, &mut slots);
         let changed = match self.record(&slots).and_then(|()| self.create_and_update(&slots)) {
             // The objects of a running vector are as ready as before, and the refusal has its own warning.
             Err(_) if has_run(&self.view.deployment) && !slots.iter().any(Slot::is_missing) => Vec::new(),

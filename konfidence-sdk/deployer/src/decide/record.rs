@@ -15,7 +15,7 @@ use konfidence_types::deployer::Workload;
 
 use super::{Rules, delaying};
 use crate::record::Record;
-use crate::snapshot::{Origin, Slot};
+use crate::snapshot::{Origin, Slot, View};
 use crate::steps::{self, Write};
 use crate::{Action, Deployer, WorkloadKind, spec};
 
@@ -25,10 +25,12 @@ const KEPT_AFTER_DELETION: SignedDuration = SignedDuration::from_secs(10);
 /// Maximum number of workloads that a warning names.
 const NAMED: usize = 12;
 
-/// Pins each wanted object to the digest that its tool has fetched.
-pub(super) fn pin(slots: &mut [Slot]) {
+/// Pins each wanted object to the digest with which the vector runs elsewhere (R112), or else to the one that its tool has fetched.
+pub(super) fn pin(view: &View, slots: &mut [Slot]) {
     for slot in slots {
-        if let Some(pinned) = slot.present().and_then(|stored| spec::pinned(slot.kind, &slot.wanted.spec, stored)) {
+        let (kind, wanted, vector) = (slot.kind, &slot.wanted.spec, &view.deployment.spec.vector);
+        let inherited = view.elsewhere.iter().find_map(|other| spec::pinned_like(kind, wanted, &other.spec, vector));
+        if let Some(pinned) = inherited.or_else(|| spec::pinned(kind, wanted, slot.present()?)) {
             slot.wanted.spec = pinned;
         }
     }

@@ -1,6 +1,7 @@
 //! The record of a vector's objects: what it keeps, and what follows from it.
 
 use konfidence_sdk_core::registry::Digest;
+use konfidence_sdk_core::store::Namespace;
 
 use super::world::*;
 
@@ -75,6 +76,35 @@ fn r92_an_application_is_not_pinned_by_an_outdated_status() {
         world.patch::<Application>(ID, json!({"status": {"sync": sync}}));
         world.pass();
         assert_eq!(world.get::<Application>(ID)["spec"]["source"], source(expected));
+    }
+}
+
+#[test]
+fn r112_a_later_stage_of_the_project_gets_the_digest_of_an_earlier_one() {
+    let digest = Digest::of(b"rye").to_string();
+    let source = |revision: &str| json!({"repoURL": "oci://a", "targetRevision": revision});
+    let application = APPLICATION.replace("spec: {}", &format!("spec: {{source: {}}}", source("${version}")));
+    for (project, url, is_pinned) in [("bakery", "a", true), ("mill", "a", false), ("bakery", "b", false)] {
+        let world = World::with(&[SOURCE, &application]);
+        for (name, project) in [("eu", "bakery"), ("lab", project)] {
+            let metadata = json!({"name": name, "labels": {"konfidence.cloud/project": project}});
+            world.store.insert_raw::<Namespace>(json!({"metadata": metadata})).unwrap();
+        }
+        let specs = [
+            ("OCIRepository", json!({"url": url, "ref": {"digest": digest}})),
+            ("Application", json!({"source": {"repoURL": format!("oci://{url}"), "targetRevision": digest}})),
+        ];
+        let objects = specs.map(|(kind, spec)| json!({"apiVersion": "v1", "kind": kind, "metadata": {}, "spec": spec}));
+        let vector = &world.get::<VectorDeployment>(ID)["spec"]["vector"];
+        let record = json!({"vector": vector, "deploymentUid": "", "templateHash": "", "objects": objects});
+        let metadata = json!({"labels": {"konfidence.cloud/managed-by": "deployer-controller"}});
+        world.create::<ConfigMap>(
+            "lab.test",
+            json!({"metadata": metadata, "data": {"record.json": record.to_string()}}),
+        );
+        world.pass();
+        assert_eq!(world.get::<OciRepository>(ID)["spec"]["ref"]["digest"] == digest, is_pinned);
+        assert_eq!(world.get::<Application>(ID)["spec"]["source"] == source(&digest), is_pinned);
     }
 }
 
