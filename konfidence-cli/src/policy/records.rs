@@ -104,7 +104,8 @@ impl Override {
             })?;
             (StageName::target_of(&found), Some(found))
         };
-        if promotion.is_none() && self.vector.is_none() {
+        // The SDK refuses such an override of the steps.
+        if promotion.is_none() && self.vector.is_none() && !self.gates.iter().any(|gate| gate == "steps") {
             warn_of_newer_vector(&cluster, &stage).await?;
         }
         let Self { gates, duration, reason, .. } = &self;

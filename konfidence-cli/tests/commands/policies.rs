@@ -51,8 +51,8 @@ fn an_override_of_a_stage_names_the_vector_that_waits() {
     let skip = ["override", "stage/dev", "--gate", "steps", "-m", "A hotfix"];
     let refused = dev.konfidence(&[&skip[..], &["--vector", "1.0.1"]].concat());
     assert!(refused.code == Some(3) && refused.stderr.contains("--replace"), "{}", refused.stderr);
-    let warned = dev.konfidence(&skip);
-    assert!(warned.code == Some(0) && warned.stderr.contains("1.0.1, which waits behind it"), "{}", warned.stderr);
+    dev.konfidence(&skip).fails(3, &["1.0.1, which waits behind it", "--vector"]);
+    dev.konfidence(&[&skip[..], &["--vector", "1.0.0"]].concat()).ok();
 }
 
 /// H8

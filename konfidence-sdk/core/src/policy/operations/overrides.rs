@@ -90,6 +90,9 @@ impl Reconciler<Policies> {
         if let (OverrideFor::Stage(Some(meant)), None) = (subject, &uncommitted) {
             ensure_meant(&view, meant)?;
         }
+        if matches!(subject, OverrideFor::Stage(None)) && gates.iter().any(|gate| gate == STEPS) {
+            ensure_unambiguous(&view)?;
+        }
         let has_steps = view.rollout().is_some() || view.progress().is_some();
         let known: Vec<_> = all.iter().map(|gate| &*gate.name).chain(has_steps.then_some(STEPS)).collect();
         if gates.is_empty() || gates.iter().any(|gate| !known.contains(&&**gate)) {
@@ -136,6 +139,13 @@ fn waiting_behind(view: &StageView) -> Vec<&VectorPromotion> {
         promotion.spec.vector != view.vector() && promotion.creation_timestamp().map(|time| time.0) >= written
     };
     view.pending().into_iter().map(|promotion| &**promotion).filter(is_behind).collect()
+}
+
+/// Refuses to give a vector all users if the user may well mean a newer one that waits behind it, such as its fix (D104).
+fn ensure_unambiguous(view: &StageView) -> Result<(), Refusal> {
+    let Some(newer) = waiting_behind(view).into_iter().next() else { return Ok(()) };
+    let remedy = "If you mean the older one, name it with `konfidence override --vector`";
+    Err(refused("OtherVector", format!("{}. {remedy}", not_the_newer(view, newer))))
 }
 
 fn ensure_meant(view: &StageView, meant: &str) -> Result<(), Refusal> {
