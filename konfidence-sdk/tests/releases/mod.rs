@@ -13,5 +13,6 @@ mod notification;
 mod operations;
 mod rollouts;
 mod search;
+mod sources;
 mod watches;
 mod world;

@@ -1,0 +1,131 @@
+//! Random worlds in which prod follows test, whose vectors fail. The judge reads no status, only what the world itself has done.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk::clock::Clock;
+use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_sim::internal::Random;
+use konfidence_types::delivery::{DeploymentTarget, EndpointSlice, VectorDeployment};
+
+use super::world::*;
+
+/// What has happened in test.
+#[derive(Default)]
+struct Source {
+    /// The versions that it was given and has not gone back from, oldest first.
+    versions: Vec<u32>,
+    /// The earliest time at which each version can have had pods.
+    started: BTreeMap<u32, Timestamp>,
+    /// The versions that have lost their pods, and have not got them back.
+    down: BTreeSet<u32>,
+}
+
+impl Source {
+    /// Returns why prod must not get `version` now (I13).
+    fn objection(&self, version: u32, now: Timestamp) -> Option<&'static str> {
+        match self.started.get(&version) {
+            None => Some("has never started"),
+            Some(start) if now < *start + SignedDuration::from_mins(2) => Some("has not run for two minutes"),
+            Some(_) if !self.versions.contains(&version) => Some("was rolled back"),
+            Some(_) => self.down.contains(&version).then_some("is down"),
+        }
+    }
+}
+
+fn version_of(object: &Value) -> Option<u32> {
+    object["spec"]["vector"].as_str()?.rsplit(':').next()?.parse().ok()
+}
+
+/// Returns the versions that have a Service in test, each with the name of its EndpointSlice.
+fn running(world: &World) -> Vec<(u32, String)> {
+    let deployed = world
+        .all::<VectorDeployment>()
+        .into_iter()
+        .filter_map(|deployment| Some((version_of(&deployment)?, deployment["metadata"]["name"].as_str()?.to_owned())));
+    deployed.filter(|(_, id)| id.starts_with("test-") && !world.get::<EndpointSlice>(id).is_null()).collect()
+}
+
+/// Takes the pods from the present version of test, or gives them back.
+fn toggle_pods(world: &World, source: &mut Source) {
+    let slices: Vec<_> = running(world).into_iter().filter(|(it, _)| Some(it) == source.versions.last()).collect();
+    let Some((version, _)) = slices.first() else { return };
+    let is_ready = !source.down.insert(*version) && source.down.remove(version);
+    for (_, id) in &slices {
+        world.write::<EndpointSlice>(id, json!({"endpoints": [{"conditions": {"ready": is_ready}}]}));
+    }
+}
+
+/// Returns how often prod has got a vector.
+fn random_world(seed: u64) -> usize {
+    let (mut world, mut random, mut source) = (World::new(), Random::new(seed), Source::default());
+    let mut flow =
+        yaml("source: {kind: Stage, landscape: eu, name: test}, target: {kind: Stage, landscape: eu, name: prod}");
+    flow["requireApproval"] = seed.is_multiple_of(2).into();
+    world.write::<VectorPromotionConfig>("onward", json!({"spec": flow}));
+    // Without a target, nothing says that a deployer will report on the first vector.
+    let target = yaml("spec: {type: bakery.example/oven, connection: {type: local}}");
+    world.write::<DeploymentTarget>("oven", target);
+    world.settle();
+    let mut releases = 0;
+    for version in 1..60 {
+        let (before, start) = (version_of(&world.get::<Stage>("prod")), world.clock.now());
+        match random.below(16) {
+            action if action < 3 || version == 1 => {
+                source.versions.push(version);
+                world.publish("test", version);
+            }
+            3 | 4 => {
+                toggle_pods(&world, &mut source);
+                // Promotion can only know of the pods once delivery has reported.
+                world.down.push("promotion");
+                world.settle();
+                world.down.pop();
+            }
+            5 if let [.., earlier, _] = source.versions[..] => {
+                // It gets new pods there.
+                source.down.remove(&earlier);
+                source.versions.pop();
+                block_on(world.promotions.promote(&world.key("test"), &vector(earlier), "olga")).unwrap();
+            }
+            6 if world.down.is_empty() => world.down.push("deployer"),
+            6 | 7 => world.down.clear(),
+            8 => *world.invariants.fuse.lock().unwrap() = Some(random.below(8)),
+            9..12 => {
+                let waiting =
+                    world.all::<VectorPromotion>().into_iter().filter(|it| it["status"]["state"] == "Waiting");
+                for promotion in waiting {
+                    let name = promotion["metadata"]["name"].as_str().unwrap();
+                    // The bare operation, because `Project` would refuse a failed vector before the controller sees it.
+                    _ = block_on(world.promotions.approve(&world.key(name), "anna"));
+                }
+            }
+            _ => world.wait(70),
+        }
+        world.wait(1);
+        for (version, _) in running(&world) {
+            source.started.entry(version).or_insert(start);
+        }
+        if let Some(written) = version_of(&world.get::<Stage>("prod"))
+            && Some(written) != before
+        {
+            let objection = source.objection(written, world.clock.now());
+            assert_eq!(objection, None, "I13: prod gets version {written} in step {version} of seed {seed}");
+            releases += 1;
+        }
+    }
+    releases
+}
+
+/// R110
+#[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
+fn i13_routing_promotes_no_vector_that_is_bad_at_its_source() {
+    assert!((0..40).map(random_world).sum::<usize>() > 40);
+}
+
+#[test]
+#[should_panic = "I13"]
+fn the_worlds_notice_an_ignored_failure_of_the_source() {
+    with_ablation(Some(Ablation::IgnoresFailedSource), || (0..40).map(random_world).sum::<usize>());
+}
