@@ -88,6 +88,41 @@ fn k80_the_real_argo_cd_refuses_objects_that_another_stage_has() {
     });
 }
 
+#[test]
+#[ignore = "Argo CD takes minutes to build; `cargo xtask test --full` runs it"]
+fn k124_the_real_argo_cd_keeps_a_renamed_pvc() {
+    with_real_argocd("k124_the_real_argo_cd_keeps", |world| {
+        let read = |object: &str| world.read(&format!("/api/v1/namespaces/shop/{object}"));
+        world.sh("kubectl apply -k $ROOT/examples/promotion-pipeline/platform");
+        for (sequence, name) in [(1, "flour"), (2, "meal")] {
+            let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+            let claim =
+                json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec});
+            let config = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+            world.clients.write("mill.yaml", format!("---\n{claim}\n---\n{config}\n"));
+            world.sh(&format!(
+                "tar -czf mill.tgz mill.yaml
+                oras push --plain-http $HOST/shop/mill:{name} mill.tgz:application/vnd.oci.image.layer.v1.tar+gzip"
+            ));
+            world.apply(&[
+                &format!("Product mill source: {{url: 'oci://$HOST/shop/mill', version: {name}}}"),
+                "Order mill productRef: {name: mill}, environmentRef: {name: dev}, promotion: {mode: Automatic}",
+            ]);
+            // Nothing provisions volumes here, and Argo CD reports a PVC as healthy only once it is bound.
+            eventually("Argo CD has created the PVC", || !read(&format!("persistentvolumeclaims/{name}")).is_null());
+            let bound = json!({"status": {"phase": "Bound"}});
+            world.sh(&format!("kubectl patch pvc {name} --subresource status --type merge -p '{bound}'"));
+            world.until_entry("mill", sequence, "healthyTime");
+        }
+        world.until_reason("servings/mill", "Ready=Deployed", "PersistentVolumeClaim flour");
+        assert!(read("configmaps/flour").is_null(), "Argo CD prunes what has no data");
+        let kept = read("persistentvolumeclaims/flour");
+        assert!(!kept.is_null() && kept["metadata"]["deletionTimestamp"].is_null(), "{kept}");
+        let explanation = world.sh("konfidence explain order/mill");
+        assert!(explanation.contains("PersistentVolumeClaim flour"), "{explanation}");
+    });
+}
+
 /// Runs `check` in a copy of `test` that has a network namespace, an API server, the controllers and Argo CD.
 fn with_real_argocd(test: &str, check: impl FnOnce(&World)) {
     if !has_programs() || !tools::has(&["ip", "unshare"], "the real Argo CD") || !real_apiserver::is_available() {
