@@ -1,4 +1,4 @@
-//! What both the core and the impact need. It knows no kind of Kubernetes, so the impact compiles without the core.
+//! What both the core and the impact need. It has no types of Kubernetes, so the impact compiles without the core.
 
 #[cfg(feature = "yaml")]
 pub mod document;

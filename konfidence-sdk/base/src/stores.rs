@@ -1,4 +1,4 @@
-//! The kinds of well-known operators of databases and brokers.
+//! The kinds that hold data, among them those of well-known operators of databases and brokers.
 
 /// The kinds by their group.
 const KINDS: &[(&str, &[&str])] = &[
@@ -25,9 +25,29 @@ const KINDS: &[(&str, &[&str])] = &[
 ];
 
 /// The operators' kinds that hold no data themselves, such as users and grants.
-pub const WITHOUT_DATA: [&str; 7] = ["Exchange", "Grant", "ImageCatalog", "KafkaUser", "Permission", "Pooler", "User"];
+const WITHOUT_DATA: [&str; 7] = ["Exchange", "Grant", "ImageCatalog", "KafkaUser", "Permission", "Pooler", "User"];
 
 /// Returns whether an operator runs a database or a broker for this kind, or creates something in one.
 pub fn is_of_store_operator(group: &str, kind: &str) -> bool {
     KINDS.iter().any(|(known, kinds)| *known == group && kinds.contains(&kind))
+}
+
+/// Returns whether deleting an object of this kind loses data. `deletes_claims` says whether a `StatefulSet` takes its PVCs
+/// with it.
+pub fn holds_data(group: &str, kind: &str, deletes_claims: bool) -> bool {
+    match (group, kind) {
+        ("", "Namespace" | "PersistentVolume" | "PersistentVolumeClaim")
+        | ("apiextensions.k8s.io", "CustomResourceDefinition") => true,
+        _ => deletes_claims || (is_of_store_operator(group, kind) && !WITHOUT_DATA.contains(&kind)),
+    }
+}
+
+/// Returns whether Argo CD or Flux installs further objects for one of this kind, and may delete them with it.
+pub fn installs(group: &str, kind: &str) -> bool {
+    matches!(
+        (group, kind),
+        ("argoproj.io", "Application" | "ApplicationSet")
+            | ("helm.toolkit.fluxcd.io", "HelmRelease")
+            | ("kustomize.toolkit.fluxcd.io", "Kustomization")
+    )
 }

@@ -3,7 +3,7 @@
 use super::Effect::{CannotBeUndone, EndangersData, Interrupts, Refused};
 use super::{Comparison, Effect, Report, installers};
 use crate::object::view::{Claim, Workload};
-use crate::object::{Kind, Object, Property, Type};
+use crate::object::{Kind, Object, Type};
 use crate::predict::changed_immutable_fields;
 use crate::rules::{self, Fact};
 
@@ -56,8 +56,7 @@ pub(super) fn describe_recreation(object: &Object, switch: &str) -> (Effect, Fac
 
 /// Returns whether the deletion of an object loses more than its own fields.
 pub(super) fn holds_data(object: &Object) -> bool {
-    (object.has(Property::HoldsData) && !konfidence_sdk_base::stores::WITHOUT_DATA.contains(&object.kind_name()))
-        || matches!(object.type_(), Type::NAMESPACE | Type::CRD)
-        || (object.pods.have_claim() && object.spec::<Workload<'_>>().when_deleted() == "Delete")
-        || installers::takes_its_objects(object)
+    let Type { group, kind } = object.type_();
+    let deletes_claims = object.pods.have_claim() && object.spec::<Workload<'_>>().when_deleted() == "Delete";
+    konfidence_sdk_base::stores::holds_data(group, kind, deletes_claims) || installers::takes_its_objects(object)
 }

@@ -74,7 +74,7 @@ impl<'a> Type<'a> {
 
     /// Returns whether Argo CD or Flux installs further objects for one of this kind.
     pub fn installs(self) -> bool {
-        matches!(self, Type::APPLICATION | Type::APPLICATION_SET | Type::HELM_RELEASE | Type::KUSTOMIZATION)
+        konfidence_sdk_base::stores::installs(self.group, self.kind)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The objects with data, which Argo CD must not prune when a later revision lacks them (K124).
 
-use konfidence_sdk_core::internal::stores::{WITHOUT_DATA, is_of_store_operator};
+use konfidence_sdk_core::internal::stores::{holds_data, installs};
 
 use super::path::{Element, Path};
 use super::yaml::{Node, Scalar};
@@ -9,22 +9,21 @@ use super::yaml::{Node, Scalar};
 const OPTIONS: [(&str, &str); 2] =
     [("argocd.argoproj.io/sync-options", "Prune=false"), ("argocd.argoproj.io/compare-options", "IgnoreExtraneous")];
 
-fn holds_data(object: &Node) -> bool {
+/// Returns whether pruning `object` may lose data: its own, or that of the objects which it has installed.
+fn must_stay(object: &Node) -> bool {
     let group = object.text(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
-    match (group, object.text(&["kind"]).unwrap_or_default()) {
-        ("", "Namespace" | "PersistentVolume" | "PersistentVolumeClaim")
-        | ("apiextensions.k8s.io", "CustomResourceDefinition") => true,
-        ("apps", "StatefulSet") => {
-            object.text(&["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]) == Some("Delete")
-        }
-        (group, kind) => is_of_store_operator(group, kind) && !WITHOUT_DATA.contains(&kind),
-    }
+    let kind = object.text(&["kind"]).unwrap_or_default();
+    let when_deleted = object.text(&["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]);
+    holds_data(group, kind, when_deleted == Some("Delete")) || installs(group, kind)
 }
 
 /// Adds those options if `object` has data, and returns whether that has changed it.
 pub(super) fn protect(object: &mut Node) -> Result<bool, String> {
+    if !must_stay(object) {
+        return Ok(false);
+    }
     let mut has_changed = false;
-    for (key, option) in OPTIONS.into_iter().take(if holds_data(object) { OPTIONS.len() } else { 0 }) {
+    for (key, option) in OPTIONS {
         let keys = ["metadata", "annotations", key];
         let mut options: Vec<_> = object.text(&keys).unwrap_or_default().split(',').map(str::trim).collect();
         if !options.contains(&option) {

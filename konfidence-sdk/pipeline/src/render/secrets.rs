@@ -22,11 +22,13 @@ pub(super) type Secrets = BTreeMap<(String, String), Secret>;
 /// Returns the entry of `object` in [`Secrets`], if it has one.
 pub(super) fn entry(object: &Node) -> Option<((String, String), Secret)> {
     let is_secret = object.text(&["apiVersion"]) == Some("v1") && object.text(&["kind"]) == Some("Secret");
-    if !is_secret || object.get("sops").is_some() {
+    if !is_secret {
         return None;
     }
+    // SOPS leaves a value readable if its rules do not select the key.
+    let is_readable = |text: &str| !(text.is_empty() || object.get("sops").is_some() && text.starts_with("ENC["));
     let has_value = |field: &&Node| match field {
-        Node::Map(entries) => entries.iter().any(|(_, value)| value.text(&[]).is_some_and(|text| !text.is_empty())),
+        Node::Map(entries) => entries.iter().any(|(_, value)| value.text(&[]).is_some_and(is_readable)),
         _ => false,
     };
     let fields = ["data", "stringData"].into_iter().filter_map(|field| object.get(field));

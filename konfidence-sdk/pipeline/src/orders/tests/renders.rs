@@ -185,6 +185,7 @@ fn k124_objects_with_data_are_never_pruned() {
         (&format!("apiVersion: v1, kind: Namespace, {own}"), "Replace=true,Prune=false IgnoreExtraneous"),
         ("apiVersion: postgresql.cnpg.io/v1, kind: Cluster", whole),
         ("apiVersion: postgresql.cnpg.io/v1, kind: Pooler", " "),
+        ("apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease", whole),
         ("apiVersion: apps/v1, kind: StatefulSet", " "),
         (
             "apiVersion: apps/v1, kind: StatefulSet, spec: {persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}}",
@@ -217,6 +218,18 @@ fn k125_a_plain_secret_needs_a_waiver_and_a_generated_one_is_refused() {
         assert_eq!(bakery.preparations("dev").is_empty(), !refusal.is_empty(), "{password}");
         let status = json!(bakery.get::<konfidence_types::pipeline::Order>("dev").status).to_string();
         assert!(status.contains(refusal), "{status}");
+    }
+}
+
+#[test]
+fn k125_a_secret_that_sops_has_encrypted_in_part_is_refused() {
+    for (token, is_refused) in [("ENC[AES256_GCM,data:cnll]", false), ("rye", true)] {
+        let data = json!({"password": "ENC[AES256_GCM,data:c3BlbHQ=]", "token": token});
+        let secret = json!({"apiVersion": "v1", "kind": "Secret", "stringData": data, "sops": {"version": "3.13.1"}});
+        let mut bakery = Bakery::new();
+        bakery.release(&[("a.yaml", &secret.to_string())], json!({}));
+        bakery.order("dev", json!({}));
+        assert_eq!(bakery.preparations("dev").is_empty(), is_refused, "{token}");
     }
 }
 
