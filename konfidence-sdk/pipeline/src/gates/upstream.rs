@@ -185,10 +185,21 @@ fn doubt(history: &[HistoryEntry], revision: &str) -> Option<&'static str> {
         .filter(|it| !is_healthy(it) && !it.ended(EndReason::Superseded))
         .map(|_| "is not healthy with it now");
     let versions = history.iter().map(|it| &*it.product_revision).collect();
-    Source { versions, failure }.doubt(revision).map(|doubt| match doubt {
-        Doubt::Fails(text) => text,
-        Doubt::GoneBack => "has gone back from it: promote it there again, or a newer one",
-    })
+    match (Source { versions, failure }).doubt(revision) {
+        Some(Doubt::Fails(text)) => Some(text),
+        Some(Doubt::GoneBack) => Some("has gone back from it: promote it there again, or a newer one"),
+        // Otherwise the deployment of a fix would release the revision that it repairs.
+        None if was_left_unhealthy(history, revision) => {
+            Some("was not healthy when it moved on: promote it there again, or a newer one")
+        }
+        None => None,
+    }
+}
+
+fn was_left_unhealthy(history: &[HistoryEntry], revision: &str) -> bool {
+    ablate!(IgnoresFailedSource => return false);
+    let last = history.iter().find(|entry| entry.product_revision == revision);
+    last.is_some_and(|entry| !entry.is_open() && (entry.paused_since.is_some() || entry.ended(EndReason::Degraded)))
 }
 
 /// Looks for a qualifying entry whose deployment record verifies (K48).

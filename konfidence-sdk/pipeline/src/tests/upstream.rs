@@ -107,6 +107,21 @@ fn k46_a_revision_is_held_while_it_is_unhealthy_upstream_and_after_a_return_from
 }
 
 #[test]
+fn k46_a_fix_upstream_does_not_release_the_revision_that_failed() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.stage("prod", manual(after(&[("dev", 0)])));
+    world.healthy("dev");
+    world.argo("dev", "Progressing");
+    world.promote("prod", 1);
+    world.change();
+    world.healthy("dev");
+    world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "was not healthy when it moved on");
+    world.promote("prod", 2);
+    assert_eq!(world.deployed("prod"), Some(2));
+}
+
+#[test]
 fn k46_k33_a_degradation_undoes_a_soak_and_removes_nothing() {
     let mut world = World::with_soak(60);
     world.stage("edge", manual(after(&[("dev", 60)])));
