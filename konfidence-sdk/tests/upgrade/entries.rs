@@ -73,12 +73,10 @@ fn e7_e8_e8a_u35_a_failure_counts_or_is_retried_once() {
         (|oven, run| retried(failed(oven, "11:01"), run, "11:00", "12:29"), "failed"),
         (|oven, run| retried(failed(oven, "11:00"), run, "11:00", "12:20:01"), "in flight"),
         (|oven, run| retried(failed(oven, "12:10"), run, "12:10", "12:29"), "in flight"),
-        (|oven, run| retried(failed(oven, "11:00"), run, "11:00", "12:20"), "failed"),
         (|oven, _| retried(failed(oven, "12:10"), "other", "12:10", "12:29"), "in flight"),
         (|oven, _| retried(failed(oven, "11:01"), "other", "11:00", "12:29"), "retry"),
         (|oven, _| retried(failed(oven, "11:00"), "other", "11:00", "12:29"), "in flight"),
         (|oven, _| retried(failed(oven, "11:00"), "other", "11:00", "11:59"), "retry"),
-        (|oven, _| retried(failed(oven, "11:00"), "other", "11:00", "12:00"), "failed"),
         (|oven, _| _ = oven.fails(), "start and retry"),
         (|oven, _| _ = oven.fails().set("/status/failedVersion", "v1"), "start"),
     ];
@@ -178,8 +176,26 @@ fn u33_e8a_a_retry_is_not_repeated_after_a_restart() {
     oven.retry_label(None);
     assert_eq!(shop.new_controller().pass_at("12:05"), Some(at("12:10")));
     assert_eq!(shop.requests(&["patch"]), NOTHING);
+    shop.pass_at("12:06");
     shop.pass_at("12:10");
     assert_eq!(run.status("failures/0/message"), "retry was not taken up");
+}
+
+#[test]
+fn e8a_a_late_kratix_has_a_minute_to_reset_the_failure() {
+    for is_own in [true, false] {
+        let (shop, run) = rolling(json!([{}]), "a1 a2");
+        let (oven, by) = (shop.oven("a1"), if is_own { run.uid() } else { "other".into() });
+        retried(failed(&oven, "11:00"), &by, "11:00", "12:00");
+        oven.retry_label(Some("true"));
+        shop.pass_at("12:30");
+        oven.retry_label(None);
+        assert_eq!((shop.pass_at("12:31"), run.counts(0)), (Some(at("12:32")), String::new()));
+        shop.pass_at("12:32");
+        assert_eq!(run.status("failures/0/message"), "retry was not taken up");
+        shop.new_controller().pass_at("12:33");
+        assert_eq!(run.counts(0), "1 failed");
+    }
 }
 
 #[test]
@@ -205,6 +221,7 @@ fn e6a_a_failure_from_before_the_start_is_not_the_runs() {
 fn u108_a_future_acted_does_not_keep_a_retry_in_flight() {
     let (shop, run) = rolling(json!([{}]), "a1");
     retried(failed(&shop.oven("a1"), "11:00"), &run.uid(), "11:00", "12-24T00:00");
+    shop.pass();
     shop.pass_at("12:10");
     assert_eq!(run.state(), "Failed/ResourceUpgradeFailed");
 }

@@ -307,6 +307,7 @@ fn u31_e8a_a_stalled_cache_gives_up_no_retry() {
         oven.versions("v1", "v2").fails().since("11:00");
         shop.pass();
         oven.retry_label(None);
+        shop.pass();
         shop.freeze("binding");
         oven.set("/status/conditions/0/status", "Unknown");
         shop.pass_at("12:10");

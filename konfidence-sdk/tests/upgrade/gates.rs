@@ -151,6 +151,16 @@ fn u88_a_canary_that_selects_nothing_makes_the_next_group_wait_for_an_approval()
 }
 
 #[test]
+fn u88_a_canary_whose_resources_are_left_out_proves_nothing() {
+    for (version, started) in [("v0", ""), ("v2", "a1 b1")] {
+        let shop = bakery(json!([{"waitAfter": "1h"}, {}]), "a1 b1");
+        shop.oven("a1").versions(version, version);
+        shop.begin("r");
+        assert_eq!(shop.started(), started, "{version}");
+    }
+}
+
+#[test]
 fn u90_u110_the_gates_are_soak_then_approval_then_window() {
     let windows = [window("allow", "0 13 * * *", "1h")];
     let last = json!({"approval": "Before", "resourceUpgradeWindows": windows, "waitAfter": "9h"});

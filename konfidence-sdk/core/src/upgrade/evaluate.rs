@@ -95,8 +95,8 @@ impl Evaluation<'_> {
     fn workflow<'a>(&self, binding: &'a ResourceBinding) -> Outcome<'a> {
         let since = acted(binding, self.to);
         let in_flight = |deadline| Outcome::InFlight(InFlight { since, awaits_health: false, deadline });
-        let is_requested = binding.labels().get(MANUAL_RECONCILIATION).is_some_and(|value| value == "true");
-        let failure = failure(binding).filter(|_| !is_requested && ["", self.to].contains(&failed_version(binding)));
+        let is_about_target = ["", self.to].contains(&failed_version(binding));
+        let failure = failure(binding).filter(|_| is_about_target && !is_retry_requested(binding));
         let Some(failure) = failure else { return in_flight(None) };
 
         let at = transition_time(failure);
@@ -190,6 +190,16 @@ pub(super) fn was_started_by(binding: &ResourceBinding, run: &UpgradeRun) -> boo
     ablate!(ForgetsStarts => return false);
     binding.annotations().get(annotation::STARTED_BY).is_some_and(|uid| uid == run.id())
         || retried(binding).is_some_and(|(uid, _)| uid == run.id())
+}
+
+fn is_retry_requested(binding: &ResourceBinding) -> bool {
+    binding.labels().get(MANUAL_RECONCILIATION).is_some_and(|value| value == "true")
+}
+
+/// Returns whether the label of a retry is gone, while the binding still shows the failure that was retried.
+pub(super) fn shows_retried_failure(binding: &ResourceBinding) -> bool {
+    let Some((_, failed_at)) = retried(binding) else { return false };
+    failure(binding).map(transition_time) == Some(failed_at) && !is_retry_requested(binding)
 }
 
 /// Returns the run that asked for the last retry, and the time of the failure that it saw.

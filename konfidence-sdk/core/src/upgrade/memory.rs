@@ -1,6 +1,6 @@
 //! What a process remembers of a plan: parsed objects, the age of its reads, and failed writes.
 //!
-//! Without it a decision reads live and tries every write again, so losing it costs requests and nothing else.
+//! Without it a decision reads live and tries every write again, so losing it costs only requests and time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -11,6 +11,7 @@ use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::{GroupStatus, ResourceRef, UpgradeRun, WaitReason};
 use kube::core::ObjectMeta;
 
+use super::evaluate::shows_retried_failure;
 use super::fleet::{BindingScope, Fleet};
 use super::run::{RunExt, Stored};
 use super::snapshot::shards::Fetched;
@@ -66,6 +67,8 @@ pub(super) struct RunMemory {
     pub(super) slow: BTreeSet<String>,
     /// By namespace, since a webhook that hangs for one binding hangs for its neighbours too.
     pub(super) failed_fences: BTreeMap<String, FailedFence>,
+    /// Since when each retried binding has been seen without the label of the retry, but with its old failure (E8a).
+    pub(super) unlabelled_since: BTreeMap<ResourceRef, Timestamp>,
 }
 
 /// The failed patches of one entry (U48, U101).
@@ -139,8 +142,12 @@ impl UpgradeMemory {
             self.listings.insert(scope.clone(), (after(to_the_second(now), LIST_INTERVAL), view.fleet.clone()));
         }
         for run in &view.runs {
-            let scope = view.snapshot(run).map(|snapshot| BindingScope::Promise(snapshot.plan.promise.clone()));
-            if scope.is_some_and(|scope| view.listed_live.contains(&scope)) {
+            let Some(snapshot) = view.snapshot(run) else { continue };
+            let promise = &snapshot.plan.promise;
+            if !run.is_terminal() {
+                self.runs.entry(run.id().into()).or_default().note_unlabelled(&view.fleet, promise, now);
+            }
+            if view.listed_live.contains(&BindingScope::Promise(promise.clone())) {
                 let memory = self.runs.entry(run.id().into()).or_default();
                 if memory.groups != run.stored().rollout_groups {
                     // Another controller may have sent starts since those fences failed.
@@ -224,6 +231,15 @@ fn inputs(subject: &Subject, view: &UpgradeView) -> [Option<ObjectMeta>; 2] {
 }
 
 impl RunMemory {
+    fn note_unlabelled(&mut self, fleet: &Fleet, promise: &str, now: Timestamp) {
+        let (earlier, now) = (std::mem::take(&mut self.unlabelled_since), to_the_second(now));
+        for binding in fleet.of_promise(promise).filter(|it| it.readable().is_some_and(shows_retried_failure)) {
+            let resource = binding.resource();
+            let since = earlier.get(&resource).map_or(now, |since| now.min(*since));
+            self.unlabelled_since.insert(resource, since);
+        }
+    }
+
     /// Returns the listed bindings that change faster than the cache follows (U48).
     pub(super) fn contended(&self, run: &UpgradeRun) -> Vec<Key<ResourceBinding>> {
         let listed = run.stored().rollout_groups.iter().flat_map(|group| &group.starting);

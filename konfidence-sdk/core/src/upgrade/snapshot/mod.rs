@@ -110,10 +110,14 @@ impl Snapshot {
         }
         hold_after_rollback(plan, fleet, &mut groups, &mut left_out);
         let bindings = || fleet.of_promise(plan.promise()).filter_map(Binding::readable);
-        let unmatched = (0..groups.len()).filter(|index| !bindings().any(|it| plan.assigns(*index, it.labels())));
-        for index in unmatched {
-            left_out.empty_groups.push(groups[index].name().to_owned());
-            ask_in_place_of_canary(&mut groups[index..]);
+        for index in 0..groups.len() {
+            let selected = || bindings().filter(|binding| plan.assigns(index, binding.labels()));
+            if selected().next().is_none() {
+                left_out.empty_groups.push(groups[index].name().to_owned());
+            }
+            if groups[index].entries.is_empty() && !selected().any(|binding| stays_at(binding, plan.to())) {
+                ask_in_place_of_canary(&mut groups[index..]);
+            }
         }
         let frozen = FrozenPlan {
             format: FORMAT,
@@ -127,11 +131,11 @@ impl Snapshot {
     }
 }
 
-/// Makes the next group with entries need an approval if the first of `groups`, which selects nothing, was meant to prove the
-/// version (U88). The approval is frozen with the plan.
+/// Makes the next group with entries need an approval if the first of `groups` was meant to prove the version, although
+/// none of its resources has or gets it (U88). The approval is frozen with the plan.
 fn ask_in_place_of_canary(groups: &mut [Group]) {
     let [empty, later @ ..] = groups else { return };
-    let is_canary = empty.entries.is_empty() && empty.rules.health_timeout.or(empty.rules.wait_after).is_some();
+    let is_canary = empty.rules.health_timeout.or(empty.rules.wait_after).is_some();
     if let Some(next) = later.iter_mut().find(|group| is_canary && !group.entries.is_empty()) {
         (next.rules.needs_approval, next.rules.spec.approval) = (true, Some("Before".into()));
     }

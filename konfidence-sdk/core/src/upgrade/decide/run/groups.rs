@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Time;
 use konfidence_types::upgrade::UpgradeCondition::Held;
 use konfidence_types::upgrade::{GroupStatus, ResourceFailure, ResourceRef, RunReason, UpgradeReason};
@@ -12,7 +13,7 @@ use crate::upgrade::decide::Checked;
 use crate::upgrade::evaluate::{Evaluation, Failed, InFlight, Outcome, Start};
 use crate::upgrade::run::Stored;
 use crate::upgrade::snapshot::{Group, Snapshot};
-use crate::upgrade::{BindingScope, UpgradeCheck, count, steps};
+use crate::upgrade::{BindingScope, UpgradeCheck, after, count, steps};
 
 /// Maximum number of items of `status.failures` (U76).
 const MAX_FAILURES: usize = 50;
@@ -20,6 +21,8 @@ const MAX_FAILURES: usize = 50;
 const MAX_FAILURE_MESSAGE: usize = 256;
 /// Maximum number of namespaces that are listed one by one to confirm absences (U31).
 const MAX_NAMESPACES: usize = 5;
+/// Timeout for Kratix to reset the old failure after it has removed the label of a retry (E8a).
+const RESET_TIMEOUT: SignedDuration = SignedDuration::from_mins(1);
 
 /// The entries of the current group by outcome, each in the order of the snapshot.
 #[derive(Default)]
@@ -157,7 +160,12 @@ impl<'a> RunDraft<'a, '_> {
                 Outcome::Skipped => tally.skipped += 1,
                 Outcome::Absent => tally.absent.push(resource),
                 Outcome::Unreadable => tally.unreadable.push(resource),
-                Outcome::Failed(failed) => tally.failed.push((resource, failed)),
+                Outcome::Failed(failed) => match self.awaited_reset(index, resource, &failed) {
+                    None => tally.failed.push((resource, failed)),
+                    deadline => {
+                        tally.in_flight.push((resource, InFlight { since: None, awaits_health: false, deadline }));
+                    }
+                },
                 Outcome::Waiting(start) => tally.waiting.push((resource, start)),
                 Outcome::InFlight(in_flight) => tally.in_flight.push((resource, in_flight)),
             }
@@ -171,6 +179,18 @@ impl<'a> RunDraft<'a, '_> {
         }
         tally.skipped += tally.absent.len() - tally.unconfirmed.len();
         Ok(tally)
+    }
+
+    /// Returns until when an overdue retry stays in flight. A Kratix that was down or busy may have removed the label
+    /// only a moment ago, and resets the failure with its next write (E8a).
+    fn awaited_reset(&self, index: usize, resource: &ResourceRef, failed: &Failed<'_>) -> Option<Timestamp> {
+        let group = &self.status.rollout_groups[index].name;
+        // A restart forgets the times, and must not take back a failure that is recorded.
+        if !failed.is_overdue || self.status.failures.iter().any(|item| is_about(item, group, resource)) {
+            return None;
+        }
+        let since = self.memory.unlabelled_since.get(resource).copied().unwrap_or(self.now);
+        Some(after(since, RESET_TIMEOUT)).filter(|deadline| self.now < *deadline)
     }
 
     /// Returns the `absent` bindings that no live list has confirmed. They stay pending until the next (U31).
@@ -217,14 +237,13 @@ impl<'a> RunDraft<'a, '_> {
 
     /// Updates the group's items of `status.failures`, with an event for each that is new (U74, U76).
     fn record_failures(&mut self, group: &Group, to: &str, failed: &[(&ResourceRef, Failed<'_>)]) {
-        let is_about = |item: &ResourceFailure, resource: &ResourceRef| {
-            item.name == resource.name && item.namespace == resource.namespace && item.group == group.name()
-        };
         let items = &mut self.status.failures;
         items.truncate(MAX_FAILURES);
-        items.retain(|item| item.group != group.name() || failed.iter().any(|(resource, _)| is_about(item, resource)));
+        items.retain(|item| {
+            item.group != group.name() || failed.iter().any(|(resource, _)| is_about(item, group.name(), resource))
+        });
         for &(resource, Failed { reason, message, at, .. }) in failed {
-            let place = items.iter().position(|item| is_about(item, resource)).unwrap_or(items.len());
+            let place = items.iter().position(|item| is_about(item, group.name(), resource)).unwrap_or(items.len());
             let is_same =
                 |item: &ResourceFailure| item.reason == reason.as_str() && item.last_transition_time == Some(Time(at));
             if place >= MAX_FAILURES || items.get(place).is_some_and(is_same) {
@@ -250,6 +269,10 @@ impl<'a> RunDraft<'a, '_> {
             };
         }
     }
+}
+
+fn is_about(item: &ResourceFailure, group: &str, resource: &ResourceRef) -> bool {
+    item.name == resource.name && item.namespace == resource.namespace && item.group == group
 }
 
 /// Returns reason and message of the run's failure if more entries failed than the group tolerates (U72, U91).
