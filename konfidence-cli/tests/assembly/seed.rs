@@ -36,7 +36,7 @@ fn a_signed_push_becomes_a_signed_vector_in_a_stage() {
 
     let more = json!({
         "base": {"kind": "VectorTemplate", "name": "base-vector"}, "credentials": credentials("login"),
-        "verifyArtifacts": cosign("builders"), "signVector": cosign("signer"),
+        "verifyArtifacts": cosign("builders"), "signVector": cosign("signer"), "settle": "0s",
     });
     let mut own = template("dev-vector", &format!("https://{host}/shop/my-vector"), &services, &more);
     own["metadata"]["annotations"] = json!({});

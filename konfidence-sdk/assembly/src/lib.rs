@@ -56,7 +56,7 @@ pub use hint::Hint;
 pub use load::{Check, Snapshot};
 #[doc(hidden)]
 pub use memory::Memory;
-pub use operations::{Refusal, Requested, assemble, refresh, resume, suspend};
+pub use operations::{Refusal, Requested, assemble, refresh, relay_notification, resume, suspend};
 pub use steps::Action;
 #[doc(hidden)]
 pub use steps::Effect;

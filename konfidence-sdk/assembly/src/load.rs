@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use konfidence_sdk_core::internal::is_unverified;
 use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::kernel::{Reader, Seen};
 use konfidence_sdk_core::store::{Key, Query, StoreError};
@@ -52,6 +53,8 @@ pub(super) enum Base {
     /// The names on the cycle, beginning with the template's own.
     Cycle(Vec<String>),
     TooLong,
+    /// The base asks for signatures that nobody has verified (A117).
+    Unverified,
     /// The base's `latestVector`.
     Found(Option<String>),
 }
@@ -123,7 +126,11 @@ async fn follow(read: &Read<'_>, settings: &Settings, key: &TemplateKey, name: &
             Seen::Found(link) => {
                 let further = link.spec.base.as_ref().filter(|_| settings.assembles(&link.metadata));
                 next = further.map(|further| further.name.clone());
-                Base::Found(latest_vector(&link).map(str::to_owned))
+                if is_unverified(&link) {
+                    Base::Unverified
+                } else {
+                    Base::Found(latest_vector(&link).map(str::to_owned))
+                }
             }
             Seen::Unreadable(link) => Base::Found(link.raw["status"]["latestVector"].as_str().map(str::to_owned)),
             _ => Base::Missing,

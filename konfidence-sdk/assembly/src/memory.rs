@@ -56,6 +56,15 @@ pub(super) struct Drifting {
     pub(super) first_seen: Timestamp,
     /// The desired content and since when it is unchanged, while the template settles (A33).
     pub(super) content: Option<(Digest, Timestamp)>,
+    /// When all tags were last checked again at the end of that time.
+    pub(super) rechecked_at: Option<Timestamp>,
+    pub(super) is_refreshed_by_user: bool,
+}
+
+impl Drifting {
+    pub(super) fn new(first_seen: Timestamp) -> Self {
+        Self { first_seen, content: None, rechecked_at: None, is_refreshed_by_user: false }
+    }
 }
 
 pub(super) struct Push {
@@ -107,6 +116,9 @@ impl Memory {
                 let subscription = self.subscription.get_or_insert_with(|| Subscription::new(&domain.checks, asking));
                 subscription.ask(asking, &self.known, refreshes, *now);
                 self.known.retain(|(question, _)| !asking.questions.contains(question) && !asking.questions.is_empty());
+                if self.requests.as_ref().is_some_and(|served| requests.has_refresh_by_user(served)) {
+                    self.drift.get_or_insert(Drifting::new(*now)).is_refreshed_by_user = true;
+                }
                 self.requests = Some(requests.clone());
                 if let Some(push) = &mut self.push {
                     push.is_hurried |= refreshes;
@@ -127,6 +139,12 @@ impl Memory {
             Work::Reported(now) => self.push.iter_mut().for_each(|push| push.reported_at = *now),
             Work::Abandon => self.push = None,
             Work::Drift(drift) => self.drift = *drift,
+            Work::Recheck(now) => {
+                if let (Some(subscription), Some(drift)) = (&mut self.subscription, &mut self.drift) {
+                    subscription.ask(&subscription.asking.clone(), &[], true, *now);
+                    drift.rechecked_at = Some(*now);
+                }
+            }
             Work::Reset => *self = Self::default(),
         }
     }
@@ -142,7 +160,7 @@ impl Memory {
                 self.requests.iter_mut().for_each(|served| served.reserved = Some(version));
                 self.collisions = if is_after_collision { self.collisions.saturating_add(1) } else { 0 };
                 self.has_warned_of_clock = is_ahead;
-                self.drift.get_or_insert(Drifting { first_seen: now, content: None });
+                self.drift.get_or_insert(Drifting::new(now));
                 self.push = None;
             }
             Action::Publish { .. } => {

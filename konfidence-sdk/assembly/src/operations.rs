@@ -94,7 +94,8 @@ impl Requested {
     }
 }
 
-/// Has the Secrets of a template read and its tags checked at once (A48).
+/// Has the Secrets of a template read and its tags checked at once. Without `spec.settle`, what they point to
+/// counts as a complete build, and is assembled without a wait (A33, A48).
 ///
 /// # Errors
 /// A [`Refusal`] if the template does not exist, is external or is suspended.
@@ -103,7 +104,19 @@ pub async fn refresh<S: ObjectStore<VectorTemplate> + ?Sized>(
     template: &Key<VectorTemplate>,
     now: Timestamp,
 ) -> Result<Requested, Refusal> {
-    request(store, template, annotation::REFRESH, now).await
+    request(store, template, annotation::REFRESH, now, "").await
+}
+
+/// Passes a registry's notification on to the leader. Unlike [`refresh`], it does not say that the build is complete (A52).
+///
+/// # Errors
+/// As [`refresh`].
+pub async fn relay_notification<S: ObjectStore<VectorTemplate> + ?Sized>(
+    store: &S,
+    template: &Key<VectorTemplate>,
+    now: Timestamp,
+) -> Result<Requested, Refusal> {
+    request(store, template, annotation::REFRESH, now, crate::steps::RELAYED).await
 }
 
 /// Asks for a new vector although no component may have changed (A19). The tags are checked first.
@@ -115,7 +128,7 @@ pub async fn assemble<S: ObjectStore<VectorTemplate> + ?Sized>(
     template: &Key<VectorTemplate>,
     now: Timestamp,
 ) -> Result<Requested, Refusal> {
-    request(store, template, annotation::ASSEMBLE, now).await
+    request(store, template, annotation::ASSEMBLE, now, "").await
 }
 
 /// Suspends a template: nothing is checked or reserved, and a push that is under way finishes (A34). Idempotent.
@@ -152,6 +165,7 @@ async fn request<S: ObjectStore<VectorTemplate> + ?Sized>(
     key: &Key<VectorTemplate>,
     name: &str,
     now: Timestamp,
+    suffix: &str,
 ) -> Result<Requested, Refusal> {
     let edited = edit(store, key, |read| {
         require_assembled(read)?;
@@ -159,7 +173,7 @@ async fn request<S: ObjectStore<VectorTemplate> + ?Sized>(
             return Err(Refusal::Suspended { template: key.clone() });
         }
         // The version makes the value new even if the clock stands still.
-        let token = format!("{now:.0}/{}", read.metadata.resource_version.as_deref().unwrap_or_default());
+        let token = format!("{now:.0}/{}{suffix}", read.metadata.resource_version.as_deref().unwrap_or_default());
         Ok(Judged::Patch(json!({"metadata": {"annotations": {name: token}}})))
     });
     let template = edited.await?.object;

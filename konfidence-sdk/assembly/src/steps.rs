@@ -66,6 +66,8 @@ pub(super) enum Work {
     /// Cancels the push, or drops its result.
     Abandon,
     Drift(Option<Drifting>),
+    /// Checks all tags again, because the time to settle is over.
+    Recheck(Timestamp),
     /// Forgets everything, because the template is another of the same name.
     Reset,
 }
@@ -78,4 +80,15 @@ pub(super) struct Requests {
     /// The reserved version. Another process that reserves may have seen newer tags; on older answers this one would
     /// publish the previous image again, and the two would alternate (A109).
     pub(super) reserved: Option<Timestamp>,
+}
+
+/// Ends the value of `konfidence.cloud/refresh` if it only passes on a registry's notification (A52).
+pub(super) const RELAYED: &str = "/notification";
+
+impl Requests {
+    /// Returns whether a user has asked for a refresh since `served`.
+    pub(super) fn has_refresh_by_user(&self, served: &Self) -> bool {
+        let ([refresh, _], [earlier, _]) = (&self.annotations, &served.annotations);
+        refresh != earlier && refresh.as_ref().is_some_and(|value| !value.ends_with(RELAYED))
+    }
 }

@@ -154,7 +154,7 @@ impl Hook {
             self.hinted.notified().await;
             let hinted = std::mem::take(&mut self.templates().hinted);
             for key in &hinted {
-                if let Err(error) = assembly::refresh(store, key, clock.now()).await {
+                if let Err(error) = assembly::relay_notification(store, key, clock.now()).await {
                     warn!(%error, "a notification is not passed on; the next check makes up for it");
                 }
             }

@@ -60,6 +60,7 @@ impl<'a> User<'a> {
                 "credentials": {"ocm": {"refs": [{"name": "login"}]}},
                 // A registry that is killed loses the notifications that it has not sent.
                 "reconcileInterval": "10s",
+                "settle": "0s",
             },
         });
         let token = shell.run(&format!(

@@ -1,4 +1,4 @@
-//! From drift to a published vector: settle, reserve, push, publish (A25 to A27, A33, A34).
+//! From drift to a published vector: reserve, push, publish (A25 to A27, A34).
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_core::store::ObjectRef;
-use konfidence_types::{GoDuration, VectorTemplateReason as Reason, VectorTemplateSpec, annotation};
+use konfidence_types::{VectorTemplateReason as Reason, VectorTemplateSpec, annotation};
 use kube::core::ResourceExt;
 
 use super::drift::{Compared, Drift};
 use super::{Decider, Stop};
 use crate::checks::Question;
 use crate::fault::{Failing, Fault};
-use crate::memory::{Drifting, Push};
+use crate::memory::Push;
 use crate::push::{Desired, Order, Pushed};
 use crate::record::{Record, Reservation};
 use crate::steps::{STYLE, Work};
@@ -24,8 +24,6 @@ use crate::{Action, Effect, Template};
 
 /// Number of consecutive collisions that is reported (A26).
 const MAX_COLLISIONS: u32 = 3;
-/// Drift is assembled after this many times `spec.settle` at the latest (A33).
-const MAX_SETTLES: i32 = 10;
 /// Minimum time between two reports of a copy. It grows to a tenth of the time that the copy has taken.
 const PROGRESS: SignedDuration = SignedDuration::from_secs(5);
 
@@ -71,10 +69,10 @@ impl Decider<'_> {
                     }
                     self.answer(&signed)?;
                 }
-                self.report_current(question.reference());
+                self.report_current(question.reference(), held);
             }
             Compared::Drift(drift) => {
-                self.settle(&desired)?;
+                self.settle(&desired, latest)?;
                 let version = self.next_version(&desired)?;
                 self.reserve(&desired, version, drift, false);
             }
@@ -100,24 +98,7 @@ impl Decider<'_> {
         self.plan.push(step);
     }
 
-    /// Stops until the desired content has been unchanged for `spec.settle` (A33).
-    fn settle(&mut self, desired: &Desired) -> Result<(), Stop> {
-        let settle = self.template.spec.settle.map(GoDuration::as_signed_duration).unwrap_or_default();
-        if settle.is_zero() || self.new_token().is_some() {
-            return Ok(());
-        }
-        let (now, before) = (self.now, self.memory.drift);
-        let first_seen = before.map_or(now, |before| before.first_seen.min(now));
-        let since = before.and_then(|before| before.content).filter(|(content, _)| *content == desired.digest);
-        let since = since.map_or(now, |(_, since)| since.min(now));
-        let drift = Some(Drifting { first_seen, content: Some((desired.digest, since)) });
-        if drift != before {
-            self.remember(Work::Drift(drift));
-        }
-        self.wait_until(after(since, settle).min(after(first_seen, settle.saturating_mul(MAX_SETTLES))), None)
-    }
-
-    fn wait_until(&mut self, time: Timestamp, fault: Option<Fault>) -> Result<(), Stop> {
+    pub(super) fn wait_until(&mut self, time: Timestamp, fault: Option<Fault>) -> Result<(), Stop> {
         if time <= self.now {
             return Ok(());
         }

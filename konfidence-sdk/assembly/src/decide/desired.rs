@@ -38,6 +38,13 @@ impl<'a> Decider<'a> {
                 let names: Vec<_> = names.iter().cycle().skip(first).take(names.len() + 1).cloned().collect();
                 Fault::new(Reason::BaseCycle, names.join(" -> "))
             }
+            Base::Unverified => {
+                let remedy = "set its annotation konfidence.cloud/mode to assemble, or to external if another program verifies it";
+                Fault::new(
+                    Reason::WaitingForBase,
+                    format_args!("the vector of base {name:?} is not verified: {remedy}"),
+                )
+            }
             Base::Found(None) => Fault::new(Reason::WaitingForBase, format_args!("base {name:?} has no vector yet")),
             Base::Found(Some(as_written)) => {
                 let field = format!("base {name:?}: latestVector");

@@ -5,7 +5,8 @@
 //!   desired    references, rivals, base, Secrets (secrets), components and their signatures
 //!   named      for git: the versions that CI has named, and those that a stage has dropped
 //!   drift      the desired content against the published one; adoption
-//!   course     settle, reserve, push
+//!   settle     the wait for the rest of a build
+//!   course     reserve, push
 //!   ready      the condition and its events
 //! ```
 //!
@@ -18,6 +19,7 @@ mod drift;
 mod named;
 mod ready;
 mod secrets;
+mod settle;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -46,7 +46,7 @@ impl Decider<'_> {
         self.write_status(Action::Report(fault.reason), notes, |_| {});
     }
 
-    pub(super) fn report_current(&mut self, vector: &Reference) {
+    pub(super) fn report_current(&mut self, vector: &Reference, held: &Held) {
         let version = vector.version().map_or_else(|| vector.to_string(), str::to_owned);
         let mut notes = self.notes();
         // The message of the publication stays for as long as it is true, so that a check writes nothing (A40).
@@ -55,7 +55,10 @@ impl Decider<'_> {
         let kept = kept.filter(|(reason, _)| matches!(reason, Reason::VectorCreated | Reason::VectorAdopted));
         let (reason, message) = kept.unwrap_or_else(|| (Reason::NoDriftDetected, format!("{version} is up to date")));
         succeed(&mut notes, reason, &message);
-        self.write_status(Action::Report(reason), notes, |_| {});
+        // Another writer's vector is verified by now, and promotion learns that from the digest (A117).
+        self.write_status(Action::Report(reason), notes, |status| {
+            status.latest_vector_digest = Some(held.manifest.digest.to_string());
+        });
     }
 
     pub(super) fn publish(&mut self, order: &Order, held: &Held, was_there: bool) {

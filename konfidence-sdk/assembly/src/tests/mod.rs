@@ -7,5 +7,6 @@ mod failures;
 mod operations;
 mod publishing;
 mod references;
+mod settling;
 mod signatures;
 mod world;

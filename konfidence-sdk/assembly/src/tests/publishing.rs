@@ -1,7 +1,6 @@
 //! Which templates are assembled, and the way from drift to a published vector.
 
 use jiff::SignedDuration;
-use konfidence_sdk_core::clock::Clock;
 use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_types::annotation::{ASSEMBLE, ASSEMBLY, MODE};
 
@@ -203,21 +202,4 @@ fn a111_a_push_outlasts_a_moved_tag_but_no_changed_spec() {
         world.release();
         assert_eq!((world.vectors(), world.digest("dev", "web")), (vectors, web));
     }
-}
-
-#[test]
-fn a33_drift_settles_but_not_for_ever() {
-    let mut world = World::published();
-    world.change("dev", json!({"spec": {"settle": "30s"}}));
-    let (begun, config) = (world.clock.now(), |n: i64| json!({"spec": {"vectorConfig": {"features": n}}}));
-    for (n, seconds, vectors) in [(1, 20, 1), (2, 29, 1), (2, 1, 2)] {
-        world.change("dev", config(n));
-        world.wait(seconds);
-        assert_eq!(world.vectors(), vectors);
-    }
-    for n in 3..19 {
-        world.change("dev", config(n));
-        world.wait(20);
-    }
-    assert_eq!(Version::parse(&world.version("dev")).unwrap().time(), begun + SignedDuration::from_secs(350));
 }

@@ -211,3 +211,21 @@ fn c4_a_descriptor_is_not_kept_for_the_next_verification() {
         assert_eq!(world.count(Verb::GetBlob), blobs);
     }
 }
+
+#[test]
+fn a117_an_unverified_base_is_used_once_it_is_verified() {
+    let mut world = world();
+    world.template("base", json!({}));
+    let unassembled = json!({"annotations": {"konfidence.cloud/mode": null, ASSEMBLY: null}});
+    let spec = json!({"verifyArtifacts": cosign_policy("trusted")});
+    world.change("base", json!({"metadata": unassembled, "spec": spec}));
+    world.change("base", json!({"status": {"latestVectorDigest": null}}));
+    let published = world.version("base");
+    world.template("dev", json!({"base": {"name": "base"}, "components": components(&["web:latest"])}));
+    assert!(world.ready("dev").contains(r#"base "base" is not verified"#), "{}", world.ready("dev"));
+
+    sign(&world, "r.example/shop/web:latest", "ci");
+    sign(&world, "r.example/shop/cart:latest", "ci");
+    world.annotate("base", "konfidence.cloud/mode", Some("assemble"));
+    assert_eq!((world.version("base"), world.versions("dev").len()), (published, 2));
+}

@@ -143,7 +143,7 @@ impl World {
         self.registry.insert(&reference.repository(), reference.version(), &vector.encode(Timestamp::UNIX_EPOCH))
     }
 
-    /// Creates an assembled template of both images, with `spec` merged into its spec.
+    /// Creates an assembled template of both images that does not settle, with `spec` merged into its spec.
     pub(super) fn template(&mut self, name: &str, spec: Value) {
         let mut object = json!({});
         object["spec"] = spec;
@@ -154,7 +154,7 @@ impl World {
         let (key, target) = (key(name), if name == "dev" { TARGET.to_owned() } else { format!("{TARGET}-{name}") });
         let mut object = json!({
             "metadata": {"namespace": key.namespace(), "name": key.name(), "annotations": {annotation::MODE: "assemble"}},
-            "spec": {"uploadTarget": target, "components": components(&["web:latest", "cart:latest"])},
+            "spec": {"uploadTarget": target, "components": components(&["web:latest", "cart:latest"]), "settle": "0s"},
         });
         json_patch::merge(&mut object, merge);
         self.store.insert_raw::<VectorTemplate>(object).unwrap();

@@ -29,6 +29,8 @@ pub mod versions;
 pub mod workloads;
 
 use jiff::SignedDuration;
+use konfidence_types::{VectorTemplate, annotation};
+use kube::core::ResourceExt;
 
 pub use ids::{VECTOR_ID_HASH, split_vector_id, vector_id};
 pub use konfidence_sdk_base::path;
@@ -52,4 +54,15 @@ pub const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 pub fn is_loopback(host: &str) -> bool {
     let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
     name == "localhost" || name.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok_and(|it| it.is_loopback())
+}
+
+/// Returns whether `template` asks for signatures, and has a vector for which nobody is known to have checked them (A117).
+///
+/// Only assembly publishes a vector with its digest.
+pub fn is_unverified(template: &VectorTemplate) -> bool {
+    let Some(status) = &template.status else { return false };
+    (template.spec.verify_artifacts.is_some() || template.spec.verify_vector.is_some())
+        && status.latest_vector.as_ref().is_some_and(|vector| !vector.is_empty())
+        && status.latest_vector_digest.is_none()
+        && template.annotations().get(annotation::MODE).is_none_or(|mode| mode != annotation::MODE_EXTERNAL)
 }

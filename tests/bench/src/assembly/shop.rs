@@ -69,7 +69,8 @@ impl Shop {
         let prefix = self.registry.prefix();
         let components = images.map(|image| json!({"name": format!("{prefix}/service-{image}:latest")}));
         let target = format!("{prefix}/{}", flow.name);
-        json!({"uploadTarget": target, "components": components.collect::<Value>(), "reconcileInterval": interval})
+        let components: Value = components.collect();
+        json!({"uploadTarget": target, "components": components, "reconcileInterval": interval, "settle": "0s"})
     }
 
     pub(super) async fn connect(&self) -> BenchResult<Connection> {

@@ -107,7 +107,7 @@ async fn declare(installation: &Installation, registry: &str) -> BenchResult {
     let components = ["web", "chart"].map(|name| json!({"name": format!("{registry}/bakery/{name}:latest")}));
     let template = json!({
         "metadata": {"annotations": {"konfidence.cloud/mode": "assemble"}},
-        "spec": {"uploadTarget": format!("{registry}/bakery/menu"), "components": components, "reconcileInterval": "1h"},
+        "spec": {"uploadTarget": format!("{registry}/bakery/menu"), "components": components, "reconcileInterval": "1h", "settle": "0s"},
     });
     let script = format!(
         "kubectl apply -f $T/guide.yaml

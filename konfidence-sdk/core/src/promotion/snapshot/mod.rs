@@ -181,7 +181,7 @@ impl Snapshot {
         match self.source_key(source)? {
             SourceKey::Template(key) => match &self.template {
                 Seen::Unreadable(unreadable) => Err(Missing::of(unreadable)),
-                Seen::Found(template) if source::is_unverified(template) => Err(Missing::Unverified(key)),
+                Seen::Found(template) if crate::internal::is_unverified(template) => Err(Missing::Unverified(key)),
                 seen => {
                     seen.present().map(|template| SourceView::of_template(template)).ok_or(Missing::SourceTemplate(key))
                 }

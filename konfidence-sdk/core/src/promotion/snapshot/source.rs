@@ -7,6 +7,7 @@ use std::fmt;
 use konfidence_types::{SourceKind, SourceRef, Stage, VectorPromotion, VectorTemplate, annotation};
 use kube::core::ResourceExt;
 
+use crate::internal::is_unverified;
 use crate::store::{Key, Version};
 
 /// Key of a source of any kind.
@@ -48,17 +49,6 @@ impl SourceView {
     pub(crate) fn of_stage(stage: &Stage) -> Self {
         Self { version: Version::of(stage), vector: stage.spec.vector.clone() }
     }
-}
-
-/// Returns whether `template` asks for signatures, and has a vector for which nobody is known to have checked them (A117).
-///
-/// Only assembly publishes a vector with its digest.
-pub(crate) fn is_unverified(template: &VectorTemplate) -> bool {
-    let Some(status) = &template.status else { return false };
-    (template.spec.verify_artifacts.is_some() || template.spec.verify_vector.is_some())
-        && status.latest_vector.as_ref().is_some_and(|vector| !vector.is_empty())
-        && status.latest_vector_digest.is_none()
-        && template.annotations().get(annotation::MODE).is_none_or(|mode| mode != annotation::MODE_EXTERNAL)
 }
 
 /// Resolves `reference`, given the managed namespace of its Landscape if it names one.
