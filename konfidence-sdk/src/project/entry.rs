@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::apps::{APP, InGit};
-use konfidence_sdk_core::internal::marks::{MARK, Marked};
+use konfidence_sdk_core::internal::marks::{GATED, MARK, Marked};
 use konfidence_sdk_core::internal::vector_version::is_called;
 use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 #[cfg(feature = "policy")]
@@ -96,8 +96,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     ///
     /// # Errors
     /// [`ProjectError::Promotion`] if the config does not exist or is suspended, or if `vector` is a version that does
-    /// not match exactly one known vector. For a Stage that is released through git, also
-    /// [`ProjectError::ConsentRequired`], as for [`approve`](Self::approve).
+    /// not match exactly one known vector. Also [`ProjectError::ConsentRequired`], as for [`approve`](Self::approve).
     pub async fn promote(
         &self,
         config: &str,
@@ -222,7 +221,8 @@ impl<'a> Entry<'a> {
         let key = Key::<VectorPromotion>::new(self.project, name);
         let missing = || Refusal::PromotionNotFound { promotion: key.clone() };
         let promotion = self.store.get_live(&key).await?.ok_or_else(missing)?;
-        require("policy", cfg!(feature = "policy") || request.accepted.is_none(), &promotion.spec.target)?;
+        let needs_policy = promotion.has(&GATED) || request.accepted.is_some();
+        require("policy", cfg!(feature = "policy") || !needs_policy, &promotion.spec.target)?;
         let risks = self.risks(&promotion, request.has_code).await?;
         let mut refusal = Risk::refusal(&risks, &key, comment);
         // A dry run asks for the consent last, so that this error says that nothing else is in the way.
@@ -265,23 +265,19 @@ impl<'a> Entry<'a> {
         let vector =
             if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
         let comment = request.comment_with_consent();
-        if self.is_guarded(config).await? {
-            let rehearsal = Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions();
-            self.require_consent(&*rehearsal.promote(&key, &vector, request.asked()).await?, &comment).await?;
-        }
+        self.require_consent(&*self.rehearsal().promote(&key, &vector, request.asked()).await?, &comment).await?;
         Ok(promotions.promote(&key, &vector, request.asked().comment(&comment)).await?)
     }
 
     async fn retry(self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
         let (key, comment) = (self.reviewed(promotion, request).await?, request.comment_with_consent());
-        let config = self.store.get(&key).await?.map(|ended| ended.spec.vector_promotion_config_name.clone());
-        if let Some(config) = config
-            && self.is_guarded(&config).await?
-        {
-            let rehearsal = Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions();
-            self.require_consent(&*rehearsal.retry(&key, request.asked()).await?, &comment).await?;
-        }
+        self.require_consent(&*self.rehearsal().retry(&key, request.asked()).await?, &comment).await?;
         Ok(self.promotions().retry(&key, request.asked().comment(&comment)).await?)
+    }
+
+    /// Returns the operations of promotion as a dry run.
+    fn rehearsal(&self) -> Reconciler<Promotions> {
+        Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions()
     }
 
     /// Holds a person's own `promotion` to what its approval would need. It is a decision too, and may be the only one (V103).

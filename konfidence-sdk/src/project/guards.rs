@@ -6,7 +6,7 @@ use konfidence_sdk_core::internal::marks::holds::OFFER;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::is_rollback;
 use konfidence_sdk_core::internal::marks::{
-    GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_active, is_rolled_back, vector_history,
+    Marked, ROLLBACK, has_application, has_withdrawn, is_active, is_rolled_back, vector_history,
 };
 use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
 use konfidence_sdk_core::release::deployed;
@@ -14,9 +14,7 @@ use konfidence_sdk_core::release::eligibility::{FAILING, consent};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_TYPE, RECORD_TAGS};
-use konfidence_types::{
-    Stage, StageReason, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate, condition,
-};
+use konfidence_types::{Stage, StageReason, TargetRef, VectorPromotion, VectorTemplate, condition};
 use kube::ResourceExt;
 
 use super::ProjectError;
@@ -110,18 +108,6 @@ impl Entry<'_> {
         Ok(())
     }
 
-    /// Returns whether a person's own promotion by `config` may need their consent.
-    pub(super) async fn is_guarded(&self, config: &str) -> Result<bool, StoreError> {
-        if self.is_through_git().await? {
-            return Ok(true);
-        }
-        let Ok(Some(config)) = self.store.get(&Key::<VectorPromotionConfig>::new(self.project, config)).await else {
-            return Ok(false);
-        };
-        let Some(landscape) = &config.spec.source.landscape else { return Ok(false) };
-        Ok(self.place(landscape, &config.spec.source.name).await?.stage.is_some_and(|it| deployed::is_deployed(&it)))
-    }
-
     /// Returns what deployers have reported against the vector of `promotion` (R110).
     async fn of_deployers(
         &self,
@@ -151,7 +137,6 @@ impl Entry<'_> {
     /// `has_code` says that the user has named it by the code of its review.
     pub(super) async fn risks(&self, promotion: &VectorPromotion, has_code: bool) -> Result<Vec<Risk>, ProjectError> {
         let spec = &promotion.spec;
-        require("policy", cfg!(feature = "policy") || !promotion.has(&GATED), &spec.target)?;
         if Phase::of_promotion(promotion).is_terminal() {
             return Ok(Vec::new());
         }

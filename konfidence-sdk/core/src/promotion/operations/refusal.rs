@@ -295,8 +295,7 @@ pub enum Refusal {
     },
 }
 
-const SOONER: &str =
-    "to skip the two minutes in its source, run `konfidence promote` with a comment that names the version";
+const SOONER: &str = "if it has to run in its source for two minutes first, `konfidence promote` with a comment that names the version skips them";
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";
 
 fn after(state: PromotionState) -> &'static str {
