@@ -23,19 +23,19 @@ pub(super) const ENTRY: Entry =
 /// The flags of the domain promotion.
 #[derive(clap::Args, Clone, Copy, Debug, Default)]
 pub struct Flags {
-    /// Lists a project's policies before the first promotion to a Stage. Set it if the domain policy runs in another process
+    /// Holds the first promotion to a Stage if the project's policies may not be listed. Set it if the domain policy runs in another process
     #[arg(long)]
     await_policies: bool,
 }
 
-fn controller(metrics: &Metrics, awaits_policies: bool) -> Controller<Promotions> {
+fn controller(metrics: &Metrics, must_list_policies: bool) -> Controller<Promotions> {
     let promotions = Promotions::default();
-    let controller = metrics.instrument(promotions.clone());
-    if !awaits_policies {
-        return controller;
-    }
-    controller.beside(move |store, _| {
-        promotions.await_policies(store);
+    metrics.instrument(promotions.clone()).beside(move |store, _| {
+        if must_list_policies {
+            promotions.await_policies(store);
+        } else {
+            promotions.await_permitted_policies(store);
+        }
         std::future::ready(())
     })
 }
@@ -43,15 +43,7 @@ fn controller(metrics: &Metrics, awaits_policies: bool) -> Controller<Promotions
 /// Runs `promotion-controller`.
 pub fn run_alone(arguments: Arguments, flags: Flags) -> BoxFuture<'static, ExitCode> {
     arguments.run_alone(const { (ENTRY.name, ENTRY.accepts_namespaces) }, move |process, started| {
-        let promotions = Promotions::default();
-        process.with(started.metrics.instrument(promotions.clone()).beside(move |store, _| {
-            if flags.await_policies {
-                promotions.await_policies(store);
-            } else {
-                promotions.await_permitted_policies(store);
-            }
-            std::future::ready(())
-        }))
+        process.with(controller(&started.metrics, flags.await_policies))
     })
 }
 

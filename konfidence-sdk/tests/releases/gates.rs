@@ -170,6 +170,26 @@ fn g3_a_policy_closes_a_new_stage_before_its_controller_has_seen_either() {
 }
 
 #[test]
+fn g3_without_its_flag_promotion_lists_the_policies_that_it_may() {
+    use konfidence_sdk::promotion::Promotions;
+    use konfidence_sdk::store::{Fault, FaultyStore, Verb};
+    for (is_permitted, expected) in [(true, ""), (false, &*vector(1))] {
+        let mut world = World::new();
+        world.down = vec!["policy", "promotion"];
+        world.policy("main", &format!("gates: [{VOTE}]"));
+        world.publish("prod", 1);
+        let policies = FaultyStore::new(world.store.clone(), 0);
+        if !is_permitted {
+            (0..10).for_each(|_| policies.fail_next::<StagePolicy>(Verb::ListLive, Fault::Forbidden));
+        }
+        let promotions = Promotions::over(world.store.clone()).with_clock(world.clock.clone());
+        promotions.domain().await_permitted_policies(policies);
+        (0..3).for_each(|_| _ = block_on(promotions.reconcile(&world.key("prod"))).unwrap());
+        assert_eq!(world.get::<Stage>("prod")["spec"]["vector"].as_str().unwrap_or_default(), expected);
+    }
+}
+
+#[test]
 fn g25_a_vote_is_refused_while_the_policy_is_missing() {
     let mut world = World::with(&format!("gates: [{VOTE}]"));
     world.publish("prod", 2);
