@@ -32,6 +32,9 @@ domains:
     enabled: true
   landscape:
     enabled: true
+    # Lets the controllers list all Secrets, values included. Without that they cannot tell that a deleted Landscape's namespace
+    # has none, and keep it.
+    listSecrets: false
   assembly:
     # Lets the controllers get Secrets and reach `registries`: see docs/promotion/reference.md.
     enabled: false

@@ -146,7 +146,7 @@ fn judge_deleting(snapshot: &LandscapeSnapshot, now: Timestamp) -> Judgement {
         return Judgement { reason, message, steps: status.into_iter().collect() };
     }
     let namespace = match (ownership(snapshot), &snapshot.namespace) {
-        (Ownership::Ours, Some(namespace)) if is_kept(namespace) || !snapshot.claims.is_empty() => {
+        (Ownership::Ours, Some(namespace)) if is_kept(namespace) || snapshot.data.is_some() => {
             let message = format!("namespace {wanted} may hold data, so it stays without its landscape");
             return Judgement { reason, message, steps: vec![release_namespace(snapshot, namespace)] };
         }

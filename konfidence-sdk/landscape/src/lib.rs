@@ -2,8 +2,8 @@
 //!
 //! A Landscape in a project's namespace wants one namespace, either named explicitly or derived from project and
 //! Landscape. This domain creates it, maintains the labels that prove its ownership, records its name in
-//! `status.namespace` for the domains that look up Stages, and deletes it with the Landscape. Other writers may be able
-//! to change the status, so it is never followed to a namespace whose labels disagree. Obstacles are reported in two
+//! `status.namespace` for the domains that look up Stages, and deletes it with the Landscape unless it may hold data. Other
+//! writers may be able to change the status, so it is never followed to a namespace whose labels disagree. Obstacles are reported in two
 //! conditions, and a watch detects when they disappear ([`Landscapes::kinds`]).
 //!
 //! The rules are R60 to R63 of `docs/spec/landscapes.md`. The unit of serialization is the Landscape.
@@ -43,7 +43,7 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Secret};
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::{Event, NoEvents};
 use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, LANDSCAPES_BY_WANTED_NAMESPACE};
@@ -74,7 +74,7 @@ pub use steps::LandscapeAction;
 
 domain_store! {
     /// The kinds that this domain reads and writes.
-    pub trait LandscapeStore: Landscape, Namespace, PersistentVolumeClaim
+    pub trait LandscapeStore: Landscape, Namespace, PersistentVolumeClaim, Secret
 }
 
 /// Configuration of this domain.
@@ -178,5 +178,6 @@ impl Domain for Landscapes {
         let mut claims = KindUse::live().optional();
         claims.verbs = [List].into();
         kinds.kind::<PersistentVolumeClaim>(claims);
+        // Secrets are not declared: a list reveals their values, so the chart grants it only on request.
     }
 }

@@ -1,6 +1,6 @@
 //! A landscape store in which some kinds are mocked.
 
-use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Secret};
 use konfidence_types::Landscape;
 
 konfidence_sdk_core::overlay! {
@@ -9,5 +9,6 @@ konfidence_sdk_core::overlay! {
         landscapes: Landscape,
         namespaces: Namespace,
         claims: PersistentVolumeClaim,
+        secrets: Secret,
     }
 }

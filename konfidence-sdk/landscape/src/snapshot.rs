@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Secret};
 use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, LANDSCAPES_BY_WANTED_NAMESPACE};
 use konfidence_sdk_core::kernel::{Reader, Seen};
 use konfidence_sdk_core::naming::{managed_namespace, managed_namespace_stem, stem_of_managed_namespace};
@@ -51,8 +51,8 @@ pub struct LandscapeSnapshot {
     pub rivals: Vec<Rival>,
     /// The controllers' own namespace, which no landscape may take.
     pub own_namespace: Option<String>,
-    /// The names of the PVCs in that namespace, while the Landscape is being deleted.
-    pub claims: Vec<String>,
+    /// Why that namespace may hold data, such as `it has the PVC data`. It is read only while the Landscape is being deleted.
+    pub data: Option<String>,
 }
 
 /// Another Landscape with a claim to the same namespace.
@@ -123,9 +123,9 @@ async fn load_dependencies(
     let project = project_of(read, &landscape.namespace().unwrap_or_default()).await?;
     let wanted = requested_namespace(&landscape, &project);
     let own_namespace = settings.own_namespace.clone();
-    let (namespace, disowned, rivals, claims) = (None, None, Vec::new(), Vec::new());
+    let (namespace, disowned, rivals, data) = (None, None, Vec::new(), None);
     let mut snapshot =
-        LandscapeSnapshot { landscape, project, wanted, namespace, disowned, rivals, own_namespace, claims };
+        LandscapeSnapshot { landscape, project, wanted, namespace, disowned, rivals, own_namespace, data };
     // The record is followed only to a namespace whose labels agree: others may write the status (R60).
     let recorded = snapshot.recorded_namespace().filter(|name| *name != snapshot.wanted).map(str::to_owned);
     if let Some(recorded) = recorded {
@@ -156,12 +156,29 @@ async fn load_dependencies(
     }
     if snapshot.is_deleting() && snapshot.namespace.as_ref().is_some_and(|it| it.metadata.deletion_timestamp.is_none())
     {
-        let listed = read.optional().list(&Query::<PersistentVolumeClaim>::within(&snapshot.wanted)).await?;
-        let staying = listed.items.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
-        let unreadable = listed.unreadable.iter().map(|claim| claim.object.name.clone());
-        snapshot.claims = staying.map(|claim| claim.name_any()).chain(unreadable).collect();
+        snapshot.data = match data_in::<PersistentVolumeClaim>(read, &snapshot.wanted, "PVC").await? {
+            None => data_in::<Secret>(read, &snapshot.wanted, "Secret").await?,
+            claim => claim,
+        };
     }
     Ok(snapshot)
+}
+
+/// Returns why `namespace` may have an object of the kind `K`. Only a list that succeeds shows that it has none (R63).
+async fn data_in<K: Object>(read: &Read<'_>, namespace: &str, kind: &str) -> Result<Option<String>, StoreError>
+where
+    dyn LandscapeStore: ObjectStore<K>,
+{
+    let listed = match read.optional().list(&Query::<K>::within(namespace)).await {
+        Err(StoreError::Forbidden { .. }) => {
+            return Ok(Some(format!("the controller may not list its {kind}s, and so cannot tell that it has none")));
+        }
+        listed => listed?,
+    };
+    let staying = listed.items.iter().filter(|object| object.meta().deletion_timestamp.is_none());
+    let unreadable = listed.unreadable.iter().map(|unreadable| unreadable.object.name.clone());
+    let name = staying.map(|object| object.name_any()).chain(unreadable).next();
+    Ok(name.map(|name| format!("it has the {kind} {name}")))
 }
 
 impl LandscapeSnapshot {

@@ -86,7 +86,7 @@ pub(super) fn release_namespace(snapshot: &LandscapeSnapshot, namespace: &Namesp
     let merge = json!({ "metadata": { "labels": labels } });
     let write = Write::patch(&Key::<Namespace>::of(namespace), Version::of(namespace), merge);
     let name = &snapshot.wanted;
-    let cause = snapshot.claims.first().map(|claim| format!(", because it has the PVC {claim}")).unwrap_or_default();
+    let cause = snapshot.data.as_ref().map(|data| format!(", because {data}")).unwrap_or_default();
     let note =
         format!("namespace {name} stays with all that is in it{cause}; `kubectl delete namespace {name}` deletes that");
     refusable(LandscapeAction::ReleaseNamespace, write).event(event(snapshot, Severity::Normal, "NamespaceKept", note))

@@ -41,7 +41,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret};
 use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_types::delivery::{DeploymentTarget, VectorActivation};
 use konfidence_types::policy::{GateRecord, Job, StagePolicy};
@@ -68,7 +68,7 @@ domain_store! {
     pub trait ReleaseStore:
         Namespace, Landscape, VectorTemplate, Stage, VectorPromotion, VectorPromotionConfig, StagePolicy, GateRecord,
         VectorActivation, Job, ConfigMap, Strict<VectorTemplate>, DeploymentTarget,
-        PersistentVolumeClaim
+        PersistentVolumeClaim, Secret
 }
 
 #[cfg(feature = "mock")]
@@ -92,6 +92,7 @@ konfidence_sdk_core::overlay! {
     ProjectOverlay {
         namespaces: Namespace,
         claims: PersistentVolumeClaim,
+        secrets: Secret,
         landscapes: Landscape,
         templates: VectorTemplate,
         stages: Stage,
@@ -119,6 +120,7 @@ pub trait ProjectStore:
     + ObjectStore<Stage>
     + ObjectStore<VectorPromotionConfig>
     + ObjectStore<PersistentVolumeClaim>
+    + ObjectStore<Secret>
     + Clone
     + 'static
 {
@@ -131,6 +133,7 @@ impl<S> ProjectStore for S where
         + ObjectStore<Stage>
         + ObjectStore<VectorPromotionConfig>
         + ObjectStore<PersistentVolumeClaim>
+        + ObjectStore<Secret>
         + Clone
         + 'static
 {

@@ -1,1 +1,5 @@
 group: konfidence.cloud
+options:
+  listSecrets:
+    moreRules:
+    - {apiGroups: [""], resources: [secrets], verbs: [list]}

@@ -195,18 +195,34 @@ async fn r63_a_namespace_created_before_a_crash_is_deleted_too() {
     assert_eq!((fixture.landscape(&eu()).await, fixture.namespace(DERIVED).await), (None, None));
 }
 
-#[tokio::test]
-async fn r63_a_namespace_with_a_claim_outlasts_its_landscape() {
-    use konfidence_sdk_core::store::ObjectStore;
-    let mut fixture = ready().await;
-    let claim: k8s_openapi::api::core::v1::PersistentVolumeClaim =
-        serde_json::from_value(json!({"metadata": {"namespace": DERIVED, "name": "data"}})).unwrap();
-    fixture.server.create(&claim).await.unwrap();
+async fn assert_namespace_outlasts_its_landscape(mut fixture: Fixture, because: &str) {
     fixture.delete(&eu()).await;
     fixture.settle().await;
     assert!(fixture.landscape(&eu()).await.is_none());
     assert!(fixture.namespace(DERIVED).await.unwrap().metadata.deletion_timestamp.is_none());
-    assert!(format!("{:?}", fixture.events).contains("because it has the PVC data"));
+    assert!(format!("{:?}", fixture.events).contains(because), "{:?}", fixture.events);
+}
+
+#[tokio::test]
+async fn r63_a_namespace_with_a_claim_or_a_secret_stays() {
+    use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
+    use konfidence_sdk_core::store::ObjectStore;
+    let object = json!({"metadata": {"namespace": DERIVED, "name": "data"}});
+
+    let fixture = ready().await;
+    fixture.server.create(&serde_json::from_value::<PersistentVolumeClaim>(object.clone()).unwrap()).await.unwrap();
+    assert_namespace_outlasts_its_landscape(fixture, "because it has the PVC data").await;
+
+    let fixture = ready().await;
+    fixture.server.create(&serde_json::from_value::<Secret>(object).unwrap()).await.unwrap();
+    assert_namespace_outlasts_its_landscape(fixture, "because it has the Secret data").await;
+}
+
+#[tokio::test]
+async fn r63_a_namespace_stays_if_its_secrets_may_not_be_listed() {
+    let fixture = ready().await;
+    fixture.store.inner().fail_next::<k8s_openapi::api::core::v1::Secret>(Verb::ListLive, Fault::Forbidden);
+    assert_namespace_outlasts_its_landscape(fixture, "may not list its Secrets").await;
 }
 
 #[tokio::test]

@@ -63,7 +63,7 @@ fn snapshot() -> LandscapeSnapshot {
         namespace: None,
         disowned: None,
         rivals: Vec::new(),
-        claims: Vec::new(),
+        data: None,
         own_namespace: Some("konfidence-system".into()),
     }
 }

@@ -47,7 +47,7 @@ pub struct TeardownPlan {
     secret: Option<Arc<Secret>>,
 }
 
-impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Works out what tearing down this project would delete, without changing anything.
     ///
     /// `namespace` and `release` are the namespace and the name of the Helm release that installed Konfidence's

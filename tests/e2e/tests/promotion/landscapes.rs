@@ -38,7 +38,7 @@ async fn r60_a_forged_status_leads_to_no_namespace_of_others(fixture: &Fixture) 
     assert_eq!((after.uid(), after.metadata.deletion_timestamp.clone()), (before.uid(), None));
     assert_eq!(after.labels(), before.labels());
     let gone = fixture.find::<Namespace>("", &ours).await.is_none_or(|it| it.metadata.deletion_timestamp.is_some());
-    assert!(gone, "{ours} is left behind");
+    assert_eq!(gone, !fixture.server.enforces_rights, "{ours} goes only if its Secrets may be listed (R63)");
 }
 
 async fn r62_a_namespace_that_upstream_made_gets_its_parent_once(fixture: &Fixture) {

@@ -26,7 +26,7 @@ pub(super) fn refused(why: impl std::fmt::Display) -> PushesError {
     PushesError::Refused(format!("{why}; nothing was changed"))
 }
 
-impl<S: ReleaseStore + ObjectStore<Secret> + Clone + 'static> Project<S> {
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Validates the setup of a project whose `konfidence.yaml` lists `apps`, and returns what the setup would change.
     ///
     /// Like `konfidence setup --dry-run`, this method changes nothing. It reads the repository, tests the git
