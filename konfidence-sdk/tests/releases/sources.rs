@@ -82,7 +82,10 @@ fn random_world(seed: u64) -> usize {
                 world.settle();
                 world.down.pop();
             }
-            5 if let [.., earlier, _] = source.versions[..] => {
+            // A version that has never run there would be a new release, and no return.
+            5 if let [.., earlier, _] = source.versions[..]
+                && source.started.contains_key(&earlier) =>
+            {
                 // It gets new pods there.
                 source.down.remove(&earlier);
                 source.versions.pop();
