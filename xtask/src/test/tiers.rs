@@ -170,6 +170,7 @@ pub(super) const TIERS: &[Row] = {
         row("real-node", "pods", "a_release_reaches_real_pods", Tier::In(ON_PODS_IN_CI)),
         row("real-node", "pods", "each_way_of_releasing_works_on_real_pods", piece(Pods, "others")),
         row("real-node", "pods", "the_chain_runs_on_real_pods", part(Cluster)),
+        row("real-node", "pods", "the_source_gate_holds_on_real_pods", part(Cluster)),
         row("real-node", "pods", "stages_share_a_gateway_on_real_pods", part(Gateways)),
         row("real-node", "pods", "applications_run_side_by_side_on_real_pods", part(SideBySide)),
         row("real-node", "pods", "edits_of_charts", piece(Edits, "charts")),

@@ -22,6 +22,7 @@ mod project;
 mod rollouts;
 mod sequences;
 mod shell;
+mod source_gate;
 mod stand_in;
 
 use std::collections::BTreeSet;
@@ -68,6 +69,9 @@ scenarios! {
         "flux:: rollouts::a_",
         "guide::the_last_commands_remove_everything",
     ];
+
+    #[ignore = "needs root; `cargo xtask test --cluster` runs it"]
+    the_source_gate_holds_on_real_pods: ["source_gate::"];
 
     #[ignore = "needs root; `cargo xtask test --only gateways` runs it"]
     stages_share_a_gateway_on_real_pods: ["hosts::"];
