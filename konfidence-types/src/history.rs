@@ -94,6 +94,9 @@ pub struct Release {
     /// The users who approved it, whose votes counted, or who continued its rollout.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approved_by: Vec<String>,
+    /// What those users wrote with their approvals and votes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub comments: Vec<ApprovalComment>,
     /// The overrides by which it passed closed gates.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<ReleaseOverride>,
@@ -142,9 +145,41 @@ pub struct Release {
     /// The page of its commit or pull request, if it was released through git.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub link: String,
+    /// The id of the commit that brought it to the stage's branch.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub commit: String,
+    /// The URL of Konfidence's pull request with that commit.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub pull_request: String,
+    /// The account on the git host that merged the commit. Absent: it was pushed, or the host did not say.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub merged_by: String,
     /// The first few versions that it changed, if it was released through git.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub changes: String,
+}
+
+/// The comment of an approval or a vote.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ApprovalComment {
+    /// Its author.
+    pub by: String,
+    /// Its text.
+    pub text: String,
+}
+
+impl ApprovalComment {
+    /// Returns the comment `text` of the user `by`.
+    pub fn new(by: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { by: by.into(), text: text.into() }
+    }
+}
+
+impl std::fmt::Display for ApprovalComment {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} commented: {}", self.by, self.text)
+    }
 }
 
 /// How the workloads of a release differed from its vector.

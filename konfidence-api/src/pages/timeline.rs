@@ -59,11 +59,13 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wordi
                         @if !release.requested_by.is_empty() { "Asked for by " (release.requested_by) ". " }
                         @else if !release.promotion.is_empty() { "From " (release.promotion) ". " }
                         @if !release.approved_by.is_empty() { "Approved by " (listed(&release.approved_by)) ". " }
+                        @if !release.merged_by.is_empty() { "Merged by " (release.merged_by) ". " }
                         @if let Some(time) = &release.served_at { "Served from " (at(time.0)) "." }
                     }
                     @if let Some(push) = origins.provenance(&release.vector, &release.previous) { p { "It was " (super::origins::pushed(&push)) } }
                     @if release.link.starts_with("https://") { p { a href=(release.link) rel="noreferrer" { "Its commit or pull request" } } }
                     @if !release.reason.is_empty() { p.comment { (quoted(&release.reason)) } }
+                    @for it in release.comments.iter().filter(|it| it.text != release.reason) { p { b { (it.by) " commented" } ": " (quoted(&it.text)) } }
                     @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
                     @for change in &release.changed_by_hand { p { "It was " (change.to_string()) "." } }
                     @if !release.failure.is_empty() { p { (super::origins::message(wording, &release.failure)) } }

@@ -2,10 +2,10 @@
 
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, includes};
 use konfidence_sdk_core::internal::marks::{Acceptance, Marked};
-use konfidence_types::history::{Lift, Release, ReleaseOverride};
+use konfidence_types::history::{ApprovalComment, Lift, Release, ReleaseOverride};
 use konfidence_types::{Stage, Time};
 
-/// Maximum number of approvers and of overrides of one release.
+/// Maximum number of approvers, of comments and of overrides of one release.
 const MAX_NAMED: usize = 32;
 /// Maximum number of lifts in a history.
 const MAX_LIFTS: usize = 50;
@@ -78,6 +78,7 @@ pub(super) fn retry_of(aborted: &Release, retries: i64, time: Time) -> Release {
     let mut again = aborted.clone();
     (again.failed_at, again.failure, again.aborted, again.gap, again.requested_by) = Default::default();
     (again.unknown_since, again.deleted_at, again.restored_at) = Default::default();
+    (again.commit, again.pull_request, again.merged_by) = Default::default();
     (again.promoted_at, again.reason) = (Some(time), "the aborted rollout was retried".into());
     again.changed_by_hand.clear();
     again.retries = Some(retries);
@@ -88,6 +89,12 @@ pub(super) fn add_approver(release: &mut Release, name: String) {
     if !release.approved_by.contains(&name) && release.approved_by.len() < MAX_NAMED {
         release.approved_by.push(name);
         release.approved_by.sort();
+    }
+}
+
+pub(super) fn add_comment(release: &mut Release, comment: ApprovalComment) {
+    if !comment.text.is_empty() && !release.comments.contains(&comment) && release.comments.len() < MAX_NAMED {
+        release.comments.push(comment);
     }
 }
 

@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
+use konfidence_sdk_core::internal::marks::holds::is_renewal;
 use konfidence_sdk_core::internal::marks::journal::aborted_at;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::{
@@ -21,13 +22,13 @@ use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
 use konfidence_types::delivery::ActiveVector;
 use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
 use konfidence_types::git::COMMIT;
-use konfidence_types::history::{ChangeByHand, Release, StageHistorySpec};
+use konfidence_types::history::{ApprovalComment, ChangeByHand, Release, StageHistorySpec};
 use konfidence_types::{Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 
 use super::Unit;
 use super::domain::Read;
-use super::journal::{add_approver, add_lifts, add_override, replay, retry_of};
+use super::journal::{add_approver, add_comment, add_lifts, add_override, replay, retry_of};
 
 /// How long a restore may take between a Stage and its history.
 const RESTORE_TIME: SignedDuration = SignedDuration::from_hours(1);
@@ -124,6 +125,11 @@ impl StageFacts {
         }
         self.note_present(releases, now.clone());
         self.note_changes(releases);
+        note_commits(stage, releases);
+        // A version that git has held is offered again in the same generation, and may get further approvals (V47).
+        if let Some(renewal) = self.writer.as_ref().filter(|writer| is_renewal(writer)) {
+            add_approvals(&mut releases[0], renewal);
+        }
         self.note_change_by_hand(&mut releases[0], now);
         if let Some(commit) = self.reported(COMMIT).filter(|it| it.observed_generation == Some(releases[0].generation))
         {
@@ -311,18 +317,42 @@ impl StageFacts {
         release.assembled_at =
             assembled.or(self.first_promoted.clone().filter(|_| release.vector == self.stage.spec.vector));
         let Some(promotion) = promotion else { return release };
-        let comment = reported(promotion, "Commented").map(|it| it.message.clone());
+        add_approvals(&mut release, promotion);
+        let comment = release.comments.first().map(|comment| comment.text.clone());
         (release.promotion, release.rollback) = (promotion.name_any(), promotion.has(&ROLLBACK));
         release.requested_by = foreign(&promotion.value(&REQUESTED_BY).unwrap_or_default());
         release.reason =
             foreign(&promotion.value(&ROLLBACK).or(promotion.value(&REASON)).or(comment).unwrap_or_default());
-        release
-            .approved_by
-            .extend(promotion.status.as_ref().and_then(|it| Some(it.approval.as_ref()?.approved_by.clone())));
         let clearance = promotion.value(&CLEARANCE).unwrap_or_default();
-        clearance.voters.into_iter().for_each(|voter| add_approver(&mut release, voter));
         clearance.overrides.into_iter().for_each(|used| add_override(&mut release, used));
         release
+    }
+}
+
+/// Adds who has approved `promotion` or has voted for it, and what they wrote (H9).
+fn add_approvals(release: &mut Release, promotion: &VectorPromotion) {
+    let approver = promotion.status.as_ref().and_then(|status| Some(status.approval.as_ref()?.approved_by.clone()));
+    let comment = approver.as_ref().zip(reported(promotion, "Commented"));
+    let comment = comment.map(|(by, comment)| ApprovalComment::new(by, foreign(&comment.message)));
+    let clearance = promotion.value(&CLEARANCE).unwrap_or_default();
+    approver.into_iter().chain(clearance.voters).for_each(|user| add_approver(release, user));
+    comment.into_iter().chain(clearance.comments).for_each(|comment| add_comment(release, comment));
+}
+
+/// Notes on each release through git its commit, its pull request, and who has merged that (V126).
+fn note_commits(stage: &Stage, releases: &mut [Release]) {
+    for (index, entry) in Ledger::of(stage).entries.into_iter().enumerate() {
+        let Some(commit) = entry.last_commit else { continue };
+        let attempt = releases.iter_mut().find(|release| {
+            stage.metadata.uid.as_ref() == Some(&release.stage_uid)
+                && (release.generation, &release.vector) == (commit.generation, &entry.vector)
+        });
+        // Until git has the vector of a retry again, the commit is that of the aborted attempt.
+        if let Some(release) = attempt.filter(|release| index == 0 || release.retries.is_none()) {
+            release.commit = commit.id;
+            release.pull_request = commit.pull_request;
+            release.merged_by = commit.merged_by;
+        }
     }
 }
 

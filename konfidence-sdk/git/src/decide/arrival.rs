@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit, ForcedMerge};
+use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit, ForcedMerge, ReleaseCommit};
 use konfidence_sdk_core::internal::proposed::StageAddress;
 use konfidence_sdk_core::text::OneLine;
 
 use super::release::link_to;
 use super::{eligibility, forms};
+use crate::PullRequestState::Merged;
 use crate::exchange::Answer;
 use crate::fields::owners::Owners;
 use crate::load::View;
-use crate::record::{Pending, Record};
+use crate::record::{Pending, Record, Release};
 use crate::review::is_link;
 
 /// Maximum numbers of the commits and of the files that are named.
@@ -39,15 +40,42 @@ pub(super) fn of(view: &View, answer: &Answer) -> Option<Arrival> {
                 .filter(|file| is_of_stage(file) && forms::of(view).may_configure(view, file, is_origin)),
         );
     }
+    let own: BTreeSet<_> = config.iter().filter(|file| forms::of(view).is_own_file(view, file)).copied().collect();
     let others = origin
         .log
         .iter()
-        .filter(|logged| logged.id != origin.commit.id && logged.files.iter().any(|file| config.contains(file)));
+        .filter(|logged| logged.id != origin.commit.id && logged.files.iter().any(|file| own.contains(file)));
     let commits = [&origin.commit].into_iter().chain(others).take(MAX_COMMITS);
     Some(Arrival {
         commits: commits.map(|logged| commit(view, &logged.id, &logged.author, &logged.message)).collect(),
         config: config.iter().take(MAX_FILES).map(|file| format!("{file:.200}")).collect(),
     })
+}
+
+/// Returns how `release` has reached the branch (V126). `None`: git had its values already.
+pub(super) fn release_commit(view: &View, release: &Release, answer: &Answer) -> Option<ReleaseCommit> {
+    let link = release.link.as_ref()?;
+    let generation = view.stage.metadata.generation?;
+    if release.is_adopted {
+        let adoption = view.record.edit.as_ref()?.adoption.clone()?;
+        let merged_by = adoption.merged_by.unwrap_or_default();
+        return Some(ReleaseCommit { generation, id: adoption.commit, merged_by, ..ReleaseCommit::default() });
+    }
+    let pending = view.record.pending.as_ref()?;
+    let id = if answer.is_pushed { Some(&answer.head) } else { answer.origin.as_ref().map(|origin| &origin.commit.id) };
+    // A person may have committed the same versions, and have left the pull request unmerged.
+    let is_merged = answer.proposal.as_ref().map_or(pending.number.is_some(), |it| it.request.state == Merged);
+    Some(ReleaseCommit {
+        generation: pending.generation.unwrap_or(generation),
+        id: id.cloned().unwrap_or_default(),
+        pull_request: if is_merged { foreign(link) } else { String::new() },
+        merged_by: merged_by(answer).unwrap_or_default(),
+    })
+}
+
+fn merged_by(answer: &Answer) -> Option<String> {
+    let account = answer.origin.as_ref()?.merged_by.as_ref()?;
+    Some(OneLine(&format!("{account:.60}")).to_string())
 }
 
 /// Describes the arrival of a pull request that was held. If its last status is not known, the present objections decide (V54).
@@ -65,11 +93,10 @@ pub(super) fn forced_merge(
         let candidate = eligibility::proposed(view, record, pending, now);
         eligibility::check(view, &candidate, Some(answer)).into_iter().next()?.text
     };
-    let account = answer.origin.as_ref().and_then(|origin| origin.merged_by.as_ref());
     Some(ForcedMerge {
         generation: pending.generation.or(view.stage.metadata.generation)?,
         vector: pending.release.vector.clone(),
-        by: account.map(|account| OneLine(&format!("{account:.60}")).to_string()),
+        by: merged_by(answer),
         hold: foreign(&hold),
     })
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::internal::marks::apps::Adoption;
-use konfidence_sdk_core::internal::marks::ledger::{Arrival, ForcedMerge};
+use konfidence_sdk_core::internal::marks::ledger::{Arrival, ForcedMerge, ReleaseCommit};
 use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::release::eligibility::Consent;
 use konfidence_types::delivery::DeploymentTarget;
@@ -141,6 +141,9 @@ pub(crate) struct Release {
     pub(crate) timers: Timers,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) arrival: Option<Arrival>,
+    /// The commit that has brought it to the branch, with its pull request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) brought_by: Option<ReleaseCommit>,
     /// Its merge, if its pull request was held at the time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forced: Option<ForcedMerge>,

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
+use konfidence_types::history::ApprovalComment;
+use konfidence_types::policy::RecordType;
 use konfidence_types::{SucceededReason, VectorPromotion};
 use kube::ResourceExt;
 
@@ -16,6 +18,8 @@ use crate::store::ObjectRef;
 
 /// Maximum time from the reads of a clearance to the start of its promotion.
 const LIFETIME: SignedDuration = SignedDuration::from_mins(1);
+/// Maximum number of comments in a clearance.
+const MAX_COMMENTS: usize = 16;
 
 impl Rules<'_> {
     pub(super) fn clear(&mut self) -> Checked {
@@ -59,6 +63,7 @@ impl Rules<'_> {
             stage_generation: view.stage.metadata.generation.unwrap_or(1),
             until: self.gates.next_change(&gates).map_or(longest, |end| end.min(longest)),
             rollback: self.gates.is_rollback(promotion),
+            comments: self.comments(promotion, &voters),
             voters: voters.into_iter().cloned().collect(),
             overrides: overrides(&gates),
         };
@@ -69,6 +74,14 @@ impl Rules<'_> {
                 .with_events(warnings),
         );
         Ok(())
+    }
+
+    /// Returns the comments of the votes that count. The history keeps them, because records are deleted (H9).
+    fn comments(&self, promotion: &VectorPromotion, voters: &BTreeSet<&String>) -> Vec<ApprovalComment> {
+        let uid = promotion.uid().unwrap_or_default();
+        let votes = self.view.records.of(RecordType::Vote, &uid).map(|vote| &vote.spec);
+        let commented = votes.filter(|vote| voters.contains(&vote.author.name) && !vote.reason.is_empty());
+        commented.take(MAX_COMMENTS).map(|vote| ApprovalComment::new(&vote.author.name, &vote.reason)).collect()
     }
 
     fn confirm(&self) -> Checked {

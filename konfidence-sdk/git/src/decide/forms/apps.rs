@@ -110,6 +110,7 @@ impl Form for App {
     fn verdict_on_other_values(&self, view: &View, id: &str) -> Option<Verdict> {
         // Unlike an outage of the host, these faults mean that git has something else than the recorded versions.
         let failure = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.as_ref().err());
+        let failure = failure.map(|failed| &failed.fault);
         if let Some(fault @ (Fault::NoFile(_) | Fault::NoValue { .. } | Fault::Line { .. })) = failure
             && id == view.wanted.id
         {
@@ -166,6 +167,14 @@ impl Form for App {
         let path = format!("{file}/");
         let owners: Vec<_> = homes.filter_map(|pattern| glob::find(&pattern, &path)?.app).collect();
         if owners.is_empty() { is_in_same_commit || has_word(file, &app) } else { owners.contains(&&*app) }
+    }
+
+    /// A file with this app's version that does not have its name may have the versions of many apps.
+    fn is_own_file(&self, view: &View, file: &str) -> bool {
+        if view.target.fields.iter().any(|field| field.file == file) {
+            return has_word(&file.to_lowercase(), &view.stage.name_any());
+        }
+        self.may_configure(view, file, false)
     }
 }
 

@@ -136,4 +136,9 @@ pub(super) trait Form {
     fn may_configure(&self, _view: &View, _file: &str, _is_in_same_commit: bool) -> bool {
         true
     }
+
+    /// Returns whether a commit that changes `file` is about this Stage, and not about another app in the repository (V127).
+    fn is_own_file(&self, view: &View, file: &str) -> bool {
+        crate::exchange::is_read(&super::suspects::applied_paths(view), file)
+    }
 }
