@@ -121,6 +121,9 @@ pub struct Notice {
     pub detail: String,
     /// The path of the console's page on which a reader can act.
     pub page: String,
+    /// The URL of the pull request that waits for a merge. The message then links to that, and not to `page`.
+    #[serde(default, rename = "pullRequest", skip_serializing_if = "String::is_empty")]
+    pub pull_request: String,
 }
 
 /// The state of the delivery. Its ids and its outbox are stored before anything is sent.

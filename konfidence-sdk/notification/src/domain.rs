@@ -190,6 +190,7 @@ impl Domain for Notifications {
                 .packed(),
         );
         kinds.kind(of_project::<StagePolicy>().of_any_product());
+        kinds.kind(of_project::<GateRecord>().of_any_product());
         kinds.kind(of_project::<Product>().of_any_product());
         kinds.kind(of_project::<Order>().of_any_product());
         kinds.kind(of_project::<Preparation>().of_any_product());

@@ -26,7 +26,7 @@ const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 /// Returns how many of the first notices fit into one message.
 pub(super) fn fitting(notices: &[Notice], is_for_people: bool) -> usize {
     let sizes = notices.iter().scan(0, |bytes, notice| {
-        *bytes += json!(notice).to_string().len() + notice.page.len() + OVERHEAD;
+        *bytes += json!(notice).to_string().len() + notice.page.len().max(notice.pull_request.len()) + OVERHEAD;
         (*bytes <= MAX_BYTES).then_some(())
     });
     sizes.take(if is_for_people { MAX_LISTED } else { usize::MAX }).count()
@@ -71,7 +71,10 @@ impl Address {
     }
 
     pub(super) fn request(&self, project: &str, message: &Message, console: Option<&str>, now: Timestamp) -> Request {
-        let link = |notice: &Notice| console.map(|console| format!("{console}{}", notice.page));
+        let link = |notice: &Notice| match &*notice.pull_request {
+            "" => console.map(|console| format!("{console}{}", notice.page)),
+            url => Some(url.to_owned()),
+        };
         let body = match self.receiver {
             Receiver::Slack => slack(project, message, &link),
             Receiver::Teams => teams(project, message, &link),

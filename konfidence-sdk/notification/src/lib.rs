@@ -12,6 +12,7 @@ mod domain;
 mod formats;
 mod notices;
 mod outages;
+mod votes;
 
 use std::sync::Arc;
 

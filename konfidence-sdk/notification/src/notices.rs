@@ -7,9 +7,9 @@ use konfidence_sdk_core::condition::cut;
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL};
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::internal::marks::ledger::{AwaitedMerge, Ledger};
 use konfidence_sdk_core::internal::marks::{
-    ALLOWANCE, Abort, GATED, Marked, REASON, REQUESTED_BY, ROLLBACK, has_application,
+    ALLOWANCE, Abort, Marked, REASON, REQUESTED_BY, ROLLBACK, awaits_source, has_application,
 };
 use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_sdk_core::internal::versions::{Versions, committed_changes, in_words, title};
@@ -27,7 +27,7 @@ use konfidence_types::notification::Occasion::{
 };
 use konfidence_types::notification::{Notice, Notifier, Occasion};
 use konfidence_types::pipeline::{Order, Preparation, Product, QueuedReason, Serving, condition_type::QUEUED};
-use konfidence_types::policy::StagePolicy;
+use konfidence_types::policy::{GateRecord, StagePolicy};
 use konfidence_types::upgrade::{RunState, UpgradeRun};
 use konfidence_types::{
     Condition, Conditions, Landscape, Stage, StageReason, SucceededReason, Time, VectorPromotion, VectorTemplate,
@@ -39,6 +39,7 @@ use serde_json::json;
 use super::decide::names;
 use super::domain::{NotificationStore, Read};
 use super::outages;
+use super::votes::lacks_votes;
 
 /// Maximum length of each text of a notice, in bytes.
 const MAX_TEXT: usize = 500;
@@ -55,6 +56,8 @@ struct Subject<'a> {
     stage: &'a str,
     vector: &'a str,
     page: String,
+    /// The URL of a pull request that waits for its merge.
+    pull_request: &'a str,
 }
 
 #[derive(Default)]
@@ -98,9 +101,10 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
     for history in &histories {
         notices.of_history(history);
     }
+    let records = all::<GateRecord>(read, project).await?;
     for state in ["Waiting", "Failed"] {
         for promotion in read.list(&Query::within(project).by(PROMOTIONS_BY_STATE, state)).await?.items {
-            notices.of_promotion(&promotion, &policies, &histories);
+            notices.of_promotion(&promotion, lacks_votes(&promotion, &policies, &records), &histories);
         }
     }
 
@@ -108,6 +112,7 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         notices.of_journal(name, stage);
         notices.of_application(name, stage);
         notices.of_stage(name, stage);
+        notices.of_pull_request(name, stage);
     }
     notices.of_repositories(notifier);
     for template in notices.templates.clone() {
@@ -174,6 +179,7 @@ impl Notices {
             (Notice::default(), |text: &str| cut(&OneLine(text).to_string(), MAX_TEXT).to_owned());
         (notice.event, notice.time, notice.stage, notice.page) =
             (event, Some(time.clone()), subject.stage.into(), subject.page.clone());
+        notice.pull_request = subject.pull_request.into();
         // Only here, because a title may be a part of the notice's identity.
         let title = self
             .name(subject.stage, subject.vector)
@@ -203,6 +209,7 @@ impl Notices {
             stage,
             vector,
             page: format!("/p/{}/{page}", self.project),
+            ..Subject::default()
         }
     }
 
@@ -256,19 +263,11 @@ impl Notices {
         }
     }
 
-    fn of_promotion(
-        &mut self,
-        promotion: &VectorPromotion,
-        policies: &[Arc<StagePolicy>],
-        histories: &[Arc<StageHistory>],
-    ) {
+    fn of_promotion(&mut self, promotion: &VectorPromotion, lacks_votes: bool, histories: &[Arc<StageHistory>]) {
         let (spec, conditions) = (&promotion.spec, promotion.status.as_ref().map_or(&[][..], |it| &it.conditions));
         let (stage, version) = (format!("{}/{}", spec.target.landscape, spec.target.name), version(&spec.vector));
         let page = format!("/p/{}/flows/{}", self.project, spec.vector_promotion_config_name);
         let mut subject = Subject { page, ..self.in_stage(promotion, &stage, &spec.vector) };
-        let mut covering = policies
-            .iter()
-            .filter(|it| !it.spec.lifted && it.spec.target.covers(&spec.target.landscape, &spec.target.name));
         match condition(conditions, SUCCEEDED) {
             Some(end)
                 if matches!(
@@ -284,10 +283,9 @@ impl Notices {
                     &end.message,
                 );
             }
-            None if condition(conditions, APPROVED).is_some_and(|it| it.status == "False")
-                || promotion.has(&GATED)
-                    && covering.any(|it| it.spec.gates.iter().any(|gate| gate.approvals.is_some())) =>
-            {
+            // The source may still refuse the version, and an approval would not let it start earlier (V125).
+            None if awaits_source(promotion) => {}
+            None if condition(conditions, APPROVED).is_some_and(|it| it.status == "False") || lacks_votes => {
                 subject.page = format!("{}?dialog=approve&of={}", subject.page, promotion.name_any());
                 let [by, reason] =
                     [promotion.value(&REQUESTED_BY), promotion.value(&ROLLBACK).or(promotion.value(&REASON))]
@@ -399,6 +397,29 @@ impl Notices {
         }
     }
 
+    /// Asks for the merge of a pull request that nothing else holds (V124).
+    fn of_pull_request(&mut self, name: &str, stage: &Stage) {
+        let Some(ledger) = self.ledgers.get(name) else { return };
+        let Some(AwaitedMerge { link, vector, goes_back, due }) = ledger.awaited_merge.clone() else { return };
+        let present = ledger.entries.first().map_or("", |entry| &entry.vector);
+        let change = self.change(present, &vector);
+        let (title, detail) = if goes_back {
+            (
+                format!("{name} is not rolled back to {} until its pull request is merged", version(&vector)),
+                format!("Merge {link} now. {change}"),
+            )
+        } else {
+            (
+                format!("{} needs its pull request merged for {name}", version(&vector)),
+                format!("Review and merge {link} to release it. {change}"),
+            )
+        };
+        let is_page = link.starts_with("https://") || link.starts_with("http://");
+        let pull_request = if is_page { &*link } else { "" };
+        let subject = Subject { identity: link.clone(), pull_request, ..self.in_stage(stage, name, &vector) };
+        self.add(&subject, NeedsApproval, Some(&Time(due)), &title, &detail);
+    }
+
     fn of_repositories(&mut self, notifier: &Notifier) {
         let recorded = self.ledgers.iter().filter_map(|(name, ledger)| Some((name.clone(), ledger.outage.clone()?)));
         let recorded: Vec<_> = recorded.collect();
@@ -409,8 +430,12 @@ impl Notices {
         for (outage, stages) in by_repository.into_values().filter_map(outages::last) {
             let selected = stages.iter().find(|stage| notifier.spec.stages.iter().any(|entry| names(entry, stage)));
             let (stage, repository) = (selected.copied().unwrap_or_default(), &outage.repository);
-            let subject =
-                Subject { identity: repository.clone(), stage, vector: "", page: format!("/p/{}", self.project) };
+            let subject = Subject {
+                identity: repository.clone(),
+                stage,
+                page: format!("/p/{}", self.project),
+                ..Subject::default()
+            };
             let [beginning, end] = outages::times(&outage).map(|time| time.map(Time));
             let title = format!("Promotion through the repository {repository}");
             self.add(&subject, Failed, beginning.as_ref(), &format!("{title} has stopped"), &outage.message);
@@ -461,6 +486,7 @@ impl Notices {
                 stage: &stage,
                 vector: version,
                 page: format!("/p/{}/preparations/{name}?dialog=approve&of={name}", self.project),
+                ..Subject::default()
             };
             self.add(
                 &subject,

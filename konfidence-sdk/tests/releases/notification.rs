@@ -172,3 +172,59 @@ fn n5_a_receiver_that_is_gone_gets_nothing_more_until_an_edit() {
     world.wait(60);
     assert_eq!(titles(&world.sent()).len(), 2);
 }
+
+/// V124
+#[test]
+fn n1_a_pull_request_is_announced_once_when_its_merge_is_due() {
+    let mut world = notifying("", "type: Slack, events: [NeedsApproval], stages: [prod]");
+    let due = world.clock.now() + jiff::SignedDuration::from_mins(2);
+    let link = "https://git.example/deploy/pulls/7";
+    let awaited = json!({"link": link, "vector": "git//versions:web=v1", "goesBack": true, "due": due});
+    let ledger = json!({"entries": [{"vector": "git//versions:web=v2"}], "awaitedMerge": awaited}).to_string();
+    world.write::<Stage>("prod", json!({"metadata": {"annotations": {"konfidence.cloud/versions": ledger}}}));
+    world.wait(119);
+    assert!(world.sent().is_empty());
+    world.wait(HOUR);
+    world.restart();
+    world.wait(HOUR);
+    let [sent] = &world.sent()[..] else { panic!("one message") };
+    for part in ["is not rolled back to web v1 until its pull request is merged", &format!("<{link}|Review>")] {
+        assert_has(sent.body.as_ref().unwrap(), part);
+    }
+}
+
+/// V125
+#[test]
+fn n1_approvers_are_called_only_when_the_source_has_passed() {
+    let mut world =
+        notifying("rollout: {steps: [{traffic: 50, duration: 10m}]}", "type: Webhook, events: [NeedsApproval]");
+    world.publish("test", 1);
+    world.promote_onward();
+    world.write::<VectorPromotionConfig>("onward", yaml("spec: {requireApproval: true}"));
+    world.publish("prod", 2);
+    world.wait(300);
+    let offers =
+        world.all::<VectorPromotion>().into_iter().filter(|it| it["spec"]["vectorPromotionConfigName"] == "onward");
+    assert_eq!(offers.map(|it| it["spec"]["vector"].clone()).collect::<Vec<_>>(), [vector(2)]);
+    assert!(world.sent().is_empty());
+    world.wait(HOUR);
+    assert_eq!(titles(&world.sent()), ["menu:2 needs approval for eu/test"]);
+}
+
+/// V125
+#[test]
+fn n1_a_promotion_with_all_its_votes_calls_nobody() {
+    let gates =
+        "gates: [{name: vote, approvals: {required: 2}}, {name: sale, freeze: {until: '2027-01-01T00:00:00Z'}}]";
+    for (voters, calls) in [(&["anna"][..], 1), (&["anna", "ben"], 0)] {
+        let mut world = notifying(gates, "type: Webhook, events: [NeedsApproval]");
+        world.down = vec!["notification"];
+        world.publish("prod", 2);
+        for voter in voters {
+            world.approve(voter).unwrap();
+        }
+        world.down.clear();
+        world.wait(60);
+        assert_eq!(world.sent().len(), calls);
+    }
+}

@@ -16,12 +16,12 @@ use super::Reading;
 use super::checks::{Run, timeout};
 use super::snapshot::StageView;
 use crate::clock::after;
-use crate::internal::marks::ledger::Ledger;
+use crate::internal::marks::ledger::{Ledger, ROLLOUT_PROGRESS};
 use crate::internal::marks::{Marked, has_application, is_in_place};
 use crate::kernel::controller_reference;
 
 /// Stage: its latest rollout, until the vector is active and has passed its watch.
-pub(super) const PROGRESS: Extension<Progress> = Extension::new("konfidence.cloud/rollout");
+pub(super) const PROGRESS: Extension<Progress> = Extension::new(ROLLOUT_PROGRESS);
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::ledger::{Commit, Entry, PASSED};
+use konfidence_sdk_core::internal::marks::ledger::{Commit, Entry, PASSED, pending_checks};
 use konfidence_sdk_core::internal::marks::{Abort, Marked, Recall, has_withdrawn, is_unproven, vector_history};
 use konfidence_sdk_core::internal::stages::Serving;
 use konfidence_types::condition;
@@ -32,6 +32,9 @@ pub struct Run {
     pub since: Option<Timestamp>,
     /// The checks of the stage's policies that it has passed.
     pub checks: Vec<String>,
+    /// The checks that it has yet to pass there. The next stage does not get it before that.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pending_checks: Vec<String>,
     /// The commits that have brought it there since the target's versions, newest first.
     pub commits: Vec<Commit>,
     /// Whether the record reaches back that far.
@@ -65,6 +68,7 @@ pub(crate) fn of(
         has_failed: false,
         since: None,
         checks: passed.flat_map(|(_, checks)| checks).collect(),
+        pending_checks: Vec::new(),
         commits: arrivals().flat_map(|arrival| arrival.commits.clone()).collect(),
         has_all_commits: end == Some(arrivals().count()),
         config: Vec::from_iter(arrivals().flat_map(|arrival| arrival.config.clone()).collect::<BTreeSet<_>>()),
@@ -90,6 +94,9 @@ fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, n
         run.outcome = if has_failed { "has failed" } else { "was rolled back" }.into();
         return;
     }
+    if is_wanted && (!was_active || is_unproven(stage, vector)) {
+        run.pending_checks.extend(pending_checks(stage));
+    }
     let serving = Serving::of(stage).ok().filter(|serving| serving.vector == vector && is_in_git);
     (run.has_run, run.since, run.outcome) = match (serving, entry.and_then(|entry| entry.active)) {
         _ if entry.is_some_and(|entry| entry.unconfirmable.is_some()) => {
@@ -105,6 +112,7 @@ fn note_outcome(run: &mut Run, vector: &str, landscape_stage: &LandscapeStage, n
         }
         _ if was_active && reported(READY).is_some() => (false, None, "is not ready now".into()),
         _ if was_active => (true, None, "has run, but Konfidence did not record for how long".into()),
+        _ if !run.pending_checks.is_empty() => (false, None, "is still being verified".into()),
         _ => (false, None, "has not been confirmed to run".into()),
     };
     if run.has_run && is_unproven(stage, vector) {

@@ -11,12 +11,17 @@ use super::{Review, Run};
 /// Maximum size of a description. GitHub takes 65,536 characters.
 const MAX_BYTES: usize = 30_000;
 
-/// Says what has become of the vector, and which checks it has passed.
+/// Says what has become of the vector, and which checks it has passed or has yet to pass.
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.outcome)?;
+        if !self.pending_checks.is_empty() {
+            write!(f, "; pending checks: {}", self.pending_checks.join(", "))?;
+        }
         match &*self.checks {
-            [] => write!(f, "{}; no passed checks are recorded", self.outcome),
-            checks => write!(f, "{}; passed checks: {}", self.outcome, checks.join(", ")),
+            [] if self.pending_checks.is_empty() => f.write_str("; no passed checks are recorded"),
+            [] => Ok(()),
+            checks => write!(f, "; passed checks: {}", checks.join(", ")),
         }
     }
 }
