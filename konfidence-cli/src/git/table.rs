@@ -2,8 +2,8 @@
 
 use comfy_table::ContentArrangement;
 use konfidence_sdk::git::project::internal::said_once;
-use konfidence_sdk::project::versions::VersionTable;
 use konfidence_sdk::project::versions::internal::hide_settled_apps;
+use konfidence_sdk::project::versions::{Note, VersionTable};
 
 use super::candidate::command;
 use crate::format::{WIDTH, table, wrapped};
@@ -31,11 +31,7 @@ pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> 
         hidden => lines.push(format!("{hidden} apps are the same in all stages; --all shows them")),
     }
     lines.extend((!versions.notes.is_empty() || !versions.decisions.is_empty()).then(String::new));
-    let notes = versions.notes.iter().map(|note| {
-        let subject = if let [app] = &*note.apps { Some((note.stage.clone(), app.clone())) } else { None };
-        (subject, format!("{}: {}", note.subject(), note.text))
-    });
-    lines.extend(said_once(notes).iter().map(|note| wrapped(note)));
+    lines.extend(note_lines(&versions.notes));
     for review in &versions.decisions {
         let kind = if review.rollback.is_some() { "rollback of " } else { "" };
         let subject = format!("{kind}{} in {}:", review.app, review.stage);
@@ -54,4 +50,13 @@ pub(crate) fn lines(versions: &VersionTable, project: &str, shows_all: bool) -> 
         lines.extend(review.warnings.iter().map(|warning| wrapped(&format!("  warning: {warning}"))));
     }
     lines
+}
+
+/// Returns the escaped lines of `notes`. What many apps have in common is said once.
+pub(super) fn note_lines(notes: &[Note]) -> Vec<String> {
+    let notes = notes.iter().map(|note| {
+        let subject = if let [app] = &*note.apps { Some((note.stage.clone(), app.clone())) } else { None };
+        (subject, format!("{}: {}", note.subject(), note.text))
+    });
+    said_once(notes).iter().map(|note| wrapped(note)).collect()
 }

@@ -76,8 +76,9 @@ impl Selection<'_> {
             whole.reviews.iter().take(1).flat_map(|review| &review.not_examined).filter(|text| is_common(text));
         lines.extend(common.map(|text| wrapped(&format!("not examined: {text}"))));
         lines.extend(whole.left_out.iter().flat_map(|left_out| self.lines_of_left_out(left_out)));
+        lines.extend(super::table::note_lines(&whole.notes));
         lines.extend(match whole.reviews.len() {
-            0 if lines.is_empty() => vec![format!("nothing waits for an approval in {}", self.stage)],
+            0 if whole.left_out.is_empty() => vec![format!("nothing waits for an approval in {}", self.stage)],
             0 => Vec::new(),
             1 => vec![String::new(), "to approve exactly this app's changes, run:".into(), self.command(whole)],
             count => vec![

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::decisions::is_futile;
 use super::listing::Listing;
-use super::{LandscapeStage, Review, code, review};
+use super::{LandscapeStage, Note, Review, code, review};
 use crate::project::entry::Entry;
 use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::promotion::{Phase, conditions_of, gate_is_open, needs_approval};
@@ -29,6 +29,8 @@ pub struct StageReview {
     pub reviews: Vec<Review>,
     /// The candidates that `code` does not cover, because each of them needs a decision of its own.
     pub left_out: Vec<LeftOut>,
+    /// What else holds these apps in the stage, or keeps them behind, such as a freeze or a rejection. `code` does not cover it.
+    pub notes: Vec<Note>,
     /// The code for [`Project::approve_stage`]. It is empty if `reviews` is.
     pub code: String,
 }
@@ -134,10 +136,18 @@ impl Entry<'_> {
                 }
             }
         }
+        whole.notes = table.notes.into_iter().filter_map(|note| about(note, landscape, apps)).collect();
         whole.reviews.sort_by_key(|review| review.warnings.is_empty());
         whole.code = whole.reviews.iter().map(code::of_review).collect();
         Ok(whole)
     }
+}
+
+/// Returns `note` if it concerns one of the `apps` in `landscape`, and leaves out the names of other apps.
+fn about(mut note: Note, landscape: &str, apps: &[String]) -> Option<Note> {
+    let is_about_whole_stage = note.apps.is_empty();
+    note.apps.retain(|app| apps.is_empty() || apps.contains(app));
+    (note.stage == landscape && (is_about_whole_stage || !note.apps.is_empty())).then_some(note)
 }
 
 fn is_leaving(stage: &LandscapeStage, review: &Review) -> bool {

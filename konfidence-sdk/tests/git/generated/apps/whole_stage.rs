@@ -118,3 +118,58 @@ fn v91_one_refusal_stops_no_other_rollback() {
     let counts: Vec<_> = histories.iter().map(|(app, history)| (&**app, history.spec.releases.len())).collect();
     assert_eq!(counts, [("cart", 3), ("search", 1), ("web", 3)]);
 }
+
+#[test]
+fn v127_a_stages_review_names_a_freeze_and_a_rejection() {
+    let mut fleet = Fleet::waiting_for_prod();
+    let freeze = json!({"name": "sale", "freeze": {"until": "2028-01-01T00:00:00Z"}});
+    let spec = json!({"target": {"landscape": "prod", "stages": ["web"]}, "gates": [freeze]});
+    fleet.insert(json!({"kind": "StagePolicy", "metadata": {"namespace": "shop", "name": "web"}, "spec": spec}));
+    let name = fleet.waiting("prod/cart").pop().unwrap().metadata.name.clone().unwrap();
+    block_on(fleet.project().reject(&name, &Request::by("ben").comment("too slow"))).unwrap();
+    fleet.wait(20);
+    let notes = |apps: &[String]| {
+        let notes = block_on(fleet.project().review_stage("prod", apps)).unwrap().notes;
+        notes.iter().map(|note| format!("{}: {}", note.subject(), note.text)).collect::<Vec<_>>().join("\n")
+    };
+    let all = notes(&[]);
+    assert!(all.contains("web in prod: gate sale is closed"), "{all}");
+    assert!(all.contains("cart in prod: cart 2-ok was rejected by ben (too slow)"), "{all}");
+    assert_eq!(notes(&["search".into()]), "");
+}
+
+#[test]
+fn v126_the_history_has_the_votes_comments_and_the_merge() {
+    let mut fleet = Fleet::new(&["cart"], "pullRequest: true", false);
+    fleet.policy("prod", json!({"gates": [{"name": "approvals", "approvals": {"required": 2}}]}));
+    fleet.release("dev/cart", "2-ok");
+    let name = fleet.waiting("prod/cart").pop().unwrap().metadata.name.clone().unwrap();
+    for (user, comment) in [("anna", "CHG-7"), ("ben", "tested")] {
+        block_on(fleet.project().approve(&name, &Request::by(user).comment(comment))).unwrap();
+        fleet.wait(20);
+    }
+    let merge = |fleet: &mut Fleet| {
+        let request = fleet.host.open_request().unwrap();
+        fleet.host.squash(&request, "prod/cart");
+        let commit = fleet.head();
+        fleet.commit("dev/other", "1");
+        fleet.wait(40);
+        [commit, request.url, "carla".into()]
+    };
+    let release = merge(&mut fleet);
+    fleet.roll_back("prod/cart").unwrap();
+    fleet.wait(10);
+    let rollback = fleet.waiting("prod/cart").into_iter().filter_map(|it| it.metadata.name.clone());
+    for (name, user) in rollback.flat_map(|name| [(name.clone(), "ben"), (name, "dora")]).collect::<Vec<_>>() {
+        _ = block_on(fleet.project().approve(&name, &Request::by(user)));
+    }
+    fleet.wait(20);
+    let rollback = merge(&mut fleet);
+
+    let releases = block_on(fleet.project().histories("prod")).unwrap()["cart"].spec.releases.clone();
+    let merges = releases.iter().map(|it| [&it.commit, &it.pull_request, &it.merged_by].map(String::clone));
+    assert_eq!(merges.take(2).collect::<Vec<_>>(), [rollback, release]);
+    let comments: Vec<_> = releases[1].comments.iter().map(ToString::to_string).collect();
+    assert_eq!(comments, ["anna commented: CHG-7", "ben commented: tested"]);
+    assert_eq!(releases[1].reason, "CHG-7");
+}
