@@ -349,3 +349,78 @@ fn v79_a_kustomization_confirms_a_base_only_with_its_health() {
         assert_eq!(world.active() == "v1", is_confirmed, "{kind} {waits} {is_remote}: {}", world.conditions());
     }
 }
+
+#[test]
+fn v128_a_resource_that_drifts_after_a_sync_holds_nothing() {
+    let drifting = json!({"kind": "ConfigMap", "namespace": "shop", "name": "ca"});
+    let with = |status: &str| {
+        let mut resource = drifting.clone();
+        resource["status"] = status.into();
+        json!([resource])
+    };
+    let only = |name: &str| json!({"sync": {"resources": [{"kind": "ConfigMap", "name": name}]}});
+    // The last sync, which was over before the set-up. Then the active tag, and what the Stage says.
+    for (sync, active, text) in [
+        (json!({}), "v1", ""),
+        (json!({"operation": only("ca"), "syncResult": {"resources": with("Synced")}}), "v1", ""),
+        (json!({"operation": only("other")}), "", "has not applied ConfigMap shop/ca; run `argocd app sync dev`"),
+        (json!({"operation": {"sync": {"dryRun": true}}}), "", "has not applied ConfigMap shop/ca"),
+        (json!({"phase": "Failed"}), "", "the last sync of Application shop/dev has failed"),
+        (json!({"syncResult": {"revision": format!("{:040}", 1)}}), "", "has not begun to sync ConfigMap shop/ca"),
+    ] {
+        let world = World::without_stage(&json!({}));
+        let spec = json!({"source": {"repoURL": URL, "path": "dev"}, "syncPolicy": {"automated": {}}});
+        world.create::<Application>(&spec);
+        world.edit("v0");
+        world.edit("v1");
+        world.sync(&json!({"sync": {"status": "OutOfSync"}, "resources": with("OutOfSync"), "operationState": sync}));
+        world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
+        world.run(1);
+        world.run(900);
+        world.expect("v1", active, text);
+    }
+}
+
+#[test]
+fn v128_an_application_without_the_component_needs_no_sync() {
+    for (folder, active) in [("infra", "v2"), ("dev", "v1")] {
+        let world = World::new(&json!({}));
+        world.retarget(&json!({"observe": ["Application/shop/dev", "Application/shop/infra"]}));
+        let before = world.host.git.commit("main", "other", "");
+        world.promote("v2");
+        let source = json!({"repoURL": URL, "path": folder});
+        world.put::<Application>(json!({
+            "metadata": {"namespace": "shop", "name": "infra"},
+            "spec": {"source": source},
+            "status": {
+                "sync": {"status": "OutOfSync", "revision": world.host.git.commit("main", "other", ""), "comparedTo": {"source": source}},
+                "health": {"status": "Healthy"},
+                "resources": [{"kind": "ConfigMap", "status": "OutOfSync"}],
+                "summary": {"images": ["proxy:1"]},
+                "operationState": {"phase": "Succeeded", "syncResult": {"revision": before}},
+            },
+        }));
+        world.sync(&json!({}));
+        world.run(30);
+        world.expect("v2", active, "");
+    }
+}
+
+#[test]
+fn v127_with_components_only_commits_that_are_deployed_count() {
+    let world = World::without_stage(&json!({"pullRequest": true}));
+    world.create::<Application>(&json!({"source": {"repoURL": URL, "path": "dev/shop"}}));
+    world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
+    world.edit("v1");
+    world.sync(&json!({}));
+    world.promote("v2");
+    let own = world.host.git.commit("main", "dev/shop/config.yaml", "replicas: 2");
+    world.host.git.commit("main", "dev/billing/values.yaml", "tag: v7");
+    world.host.merge();
+    world.run(20);
+    let stage = world.get::<Stage>();
+    let ledger = stage["metadata"]["annotations"]["konfidence.cloud/versions"].as_str().unwrap();
+    let commits = serde_json::from_str::<Value>(ledger).unwrap()["entries"][0]["arrival"]["commits"].take();
+    let [_, config] = &commits.as_array().unwrap()[..] else { panic!("{commits}") };
+    assert!(config["link"].as_str().unwrap().ends_with(&own), "{commits}");
+}

@@ -79,6 +79,11 @@ pub(crate) fn phase(application: &Body) -> &str {
     text(&operation(application)["phase"])
 }
 
+/// Returns whether the last sync has only pretended to apply. Its phase and its result look like those of any other.
+pub(crate) fn is_dry_run(application: &Body) -> bool {
+    operation(application)["operation"]["sync"]["dryRun"] == true
+}
+
 pub(super) fn is_local(application: &Body) -> bool {
     let destination = &application.spec["destination"];
     text(&destination["server"]).starts_with("https://kubernetes.default.svc") || destination["name"] == "in-cluster"

@@ -98,3 +98,35 @@ fn v42_v71_the_pull_request_follows_and_no_value_is_stored() {
         );
     });
 }
+
+#[test]
+fn v125_a_review_names_the_checks_that_the_source_still_runs() {
+    story(|team| {
+        let check = "{name: errors, for: 10m, prometheus: {server: main, query: 'rate(errors[1m])', max: 0.1}}";
+        let file = super::world::file("").replace("dev: {}", &format!("dev: {{checks: [{check}]}}"));
+        ready(team.project.set_up(&team.plan(&file, |_| ()).unwrap(), team)).unwrap();
+        (0..4).for_each(|_| team.wait());
+        team.change("cart/dev", "tag: v2");
+        assert_eq!(team.review().runs[0].to_string(), "is still being verified; pending checks: errors");
+        (0..3).for_each(|_| team.wait());
+        assert!(team.review().runs[0].to_string().ends_with(" min; passed checks: errors"), "{:?}", team.review());
+    });
+}
+
+#[test]
+fn v127_a_review_lists_no_commit_of_another_app_in_its_file() {
+    story(|team| {
+        let values = |cart: &str, web: &str| format!("cart: {{tag: {cart}}}\nweb: {{tag: {web}}}");
+        team.add("all/dev", &values("v1", "v1"));
+        team.add("all/prod", &values("v1", "v1"));
+        let file = super::world::file("").replace("{app}/{stage}", "all/{stage}").replace("**.tag", "{app}.tag");
+        ready(team.project.set_up(&team.plan(&file, |_| ()).unwrap(), team)).unwrap();
+        team.wait();
+        team.commit("all/dev", &values("v1", "v2"));
+        team.commit("all/dev", &values("v2", "v2"));
+        let own = team.head();
+        team.wait();
+        let commits = team.review().runs.remove(0).commits;
+        assert!(matches!(&commits[..], [only] if only.link.as_ref().unwrap().ends_with(&own)), "{commits:?}");
+    });
+}
