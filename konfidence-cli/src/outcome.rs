@@ -166,7 +166,7 @@ impl OutcomeArgs {
         if awaits_source(promotion) {
             let (name, project) = (promotion.name_any(), promotion.namespace().unwrap_or_default());
             complain(format!(
-                "note: it starts once it has run in the stage before; `konfidence explain promotion/{name} -n {project}` says when"
+                "note: it first has to run in the stage before; `konfidence explain promotion/{name} -n {project}` says when"
             ));
         }
         let (name, stage) = (promotion.name_any(), StageName::target_of(promotion));

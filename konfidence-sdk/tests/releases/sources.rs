@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::clock::Clock;
+use konfidence_sdk::project::{Project, Request};
 use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::Random;
+use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{DeploymentTarget, EndpointSlice, VectorDeployment};
 
 use super::world::*;
@@ -17,6 +19,8 @@ struct Source {
     versions: Vec<u32>,
     /// The earliest time at which each version can have had pods.
     started: BTreeMap<u32, Timestamp>,
+    /// The versions that have had pods while they were the present one.
+    served: BTreeSet<u32>,
     /// The versions that have lost their pods, and have not got them back.
     down: BTreeSet<u32>,
 }
@@ -82,9 +86,9 @@ fn random_world(seed: u64) -> usize {
                 world.settle();
                 world.down.pop();
             }
-            // A version that has never run there would be a new release, and no return.
+            // A version that has never served there would be a new release, and no return.
             5 if let [.., earlier, _] = source.versions[..]
-                && source.started.contains_key(&earlier) =>
+                && source.served.contains(&earlier) =>
             {
                 // It gets new pods there.
                 source.down.remove(&earlier);
@@ -108,6 +112,7 @@ fn random_world(seed: u64) -> usize {
         world.wait(1);
         for (version, _) in running(&world) {
             source.started.entry(version).or_insert(start);
+            source.served.extend(source.versions.last().filter(|present| **present == version));
         }
         if let Some(written) = version_of(&world.get::<Stage>("prod"))
             && Some(written) != before
@@ -131,4 +136,46 @@ fn i13_routing_promotes_no_vector_that_is_bad_at_its_source() {
 #[should_panic = "I13"]
 fn the_worlds_notice_an_ignored_failure_of_the_source() {
     with_ablation(Some(Ablation::IgnoresFailedSource), || (0..40).map(random_world).sum::<usize>());
+}
+
+/// Returns a world in which prod follows test, where version 2 was down when version 3 replaced it.
+fn after_a_replaced_failure() -> World {
+    let mut world = World::new();
+    let flow = "source: {kind: Stage, landscape: eu, name: test}, target: {kind: Stage, landscape: eu, name: prod}";
+    world.write::<VectorPromotionConfig>("onward", json!({"spec": yaml(flow)}));
+    (1..=2).for_each(|version| world.publish("test", version));
+    toggle_pods(&world, &mut Source { versions: vec![2], ..Source::default() });
+    world.wait(1);
+    world.publish("test", 3);
+    world.wait(HOUR);
+    world
+}
+
+#[test]
+fn r110_a_failure_outlasts_its_vector_in_the_source() {
+    let world = after_a_replaced_failure();
+    let project = Project::open(world.store.clone(), "bakery");
+    let promote =
+        |comment: &str| block_on(project.promote("onward", &vector(2), &Request::by("anna").comment(comment)));
+    assert_has(&promote("").unwrap_err(), "this vector has failed in eu/test");
+    promote("releases 2").unwrap();
+}
+
+#[test]
+fn r110_a_rollback_skips_a_vector_that_was_failing() {
+    let world = after_a_replaced_failure();
+    let project = Project::open(world.store.clone(), "bakery");
+    let endorsed = block_on(project.roll_back("eu", "test", None, &Request::by("anna").comment("errors"))).unwrap();
+    assert_eq!(endorsed.promotion.spec.vector, vector(1));
+}
+
+/// A117
+#[test]
+fn only_a_return_is_promoted_by_hand_from_an_unverified_template() {
+    let mut world = World::new();
+    (1..=2).for_each(|version| world.publish("test", version));
+    world.write::<VectorTemplate>("test", yaml("spec: {verifyVector: {signatures: [{name: absent}]}}"));
+    let promote = |version| block_on(world.promotions.promote(&world.key("test"), &vector(version), "anna"));
+    assert_has(&promote(3).unwrap_err(), "nothing has verified its vector");
+    promote(1).unwrap();
 }

@@ -246,7 +246,7 @@ policies:
         ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back',
         'journal', 'outdated', 'recalled', 'returned', 'unproven', 'active-checks', 'activated', 'attended', 'taken-back',
         'in-git', 'adoption', 'versions', 'passed', 'held', 'version-history',
-        'rollback-requested', 'rollback-started', 'overtaken-allowance']
+        'rollback-requested', 'rollback-started', 'overtaken-allowance', 'failed-vectors']
         .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
     - action: retrying an aborted rollout
       needs: approve

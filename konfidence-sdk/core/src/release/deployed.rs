@@ -22,7 +22,8 @@ use crate::internal::marks::apps::IN_GIT;
 use crate::internal::marks::ledger::LEDGER;
 use crate::internal::marks::remote::is_taken_back;
 use crate::internal::marks::{
-    Abort, Marked, ROLLBACK, Recall, has_application, is_active, is_rolled_back, vector_history,
+    Abort, FAILED_VECTORS, FailedVector, MAX_ROLLED_BACK, Marked, ROLLBACK, Recall, has_application, is_active,
+    is_rolled_back, vector_history,
 };
 use crate::internal::stages::{Serving, namespace_of};
 use crate::kernel::Reader;
@@ -80,6 +81,22 @@ pub fn is_failing(stage: &Stage) -> bool {
     is_deployed(stage) && present_failure(stage).is_some()
 }
 
+/// Returns the failures that `stage` has to remember once it has the `next` vector, unless it has that list already.
+///
+/// Its conditions are only about its present vector. One that it is given again is judged anew.
+pub fn failed_vectors(stage: &Stage, next: &str) -> Option<Vec<FailedVector>> {
+    let (stored, present) = (stage.value(&FAILED_VECTORS).unwrap_or_default(), &stage.spec.vector);
+    let failure = if is_deployed(stage) { present_failure(stage) } else { None };
+    let failure = failure.map(|(_, cause, since)| FailedVector {
+        vector: present.clone(),
+        cause: format!("{cause:.240}"),
+        since,
+    });
+    let earlier = stored.iter().filter(|failed| failed.vector != next && failed.vector != *present).cloned();
+    let all: Vec<_> = failure.into_iter().chain(earlier).take(MAX_ROLLED_BACK).collect();
+    (all != stored).then_some(all)
+}
+
 /// Returns the failure of `vector` in the Stage of this `name`.
 fn failure_in(name: &str, stage: &Stage, vector: &str, is_in_source: bool) -> Option<Failure> {
     let activated = vector_history(stage);
@@ -90,7 +107,10 @@ fn failure_in(name: &str, stage: &Stage, vector: &str, is_in_source: bool) -> Op
     let downtime = reported(stage, ACTIVE_VECTOR_DOWN)
         .filter(|it| it.status == "True" && stage.active().is_some_and(|active| active.vector == vector))
         .map(|it| Doubt::Fails(("is down", foreign(&it.message), it.last_transition_time.0)));
-    let (text, since) = match doubt.or(is_marked.then_some(Doubt::GoneBack)).or(downtime)? {
+    let remembered = FailedVector::of(stage, vector)
+        .filter(|_| stage.spec.vector != vector)
+        .map(|failed| Doubt::Fails(("has failed", failed.cause, failed.since)));
+    let (text, since) = match doubt.or(is_marked.then_some(Doubt::GoneBack)).or(remembered).or(downtime)? {
         Doubt::Fails((verb, cause, since)) => (format!("this vector {verb} in {name}: {cause}"), since),
         Doubt::GoneBack => {
             let ready = stage.status.as_ref().and_then(|status| condition(&status.conditions, READY));

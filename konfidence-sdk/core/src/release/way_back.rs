@@ -9,7 +9,7 @@ use crate::internal::marks::apps::{IN_GIT, InGit};
 use crate::internal::marks::journal::{Decision, JOURNAL};
 use crate::internal::marks::ledger::{LEDGER, Ledger};
 use crate::internal::marks::version_history::VersionHistory;
-use crate::internal::marks::{Abort, Marked, ROLLED_BACK, UNPROVEN};
+use crate::internal::marks::{Abort, FailedVector, Marked, ROLLED_BACK, UNPROVEN};
 use crate::internal::versions::{VERSIONS, Versions, committed_changes};
 
 /// A vector that a stage has run.
@@ -86,9 +86,12 @@ pub fn way_back(stage: &impl Resource, activated: &[String], from: &str) -> Vec<
     all
 }
 
-/// Returns how `vector` has failed in a stage that is released through git.
+/// Returns how `vector` has failed in `stage`.
 fn failure(stage: &impl Resource, ledger: &Ledger, vector: &str) -> Option<String> {
     ablate!(ForgetsLateCrashes => return None);
+    if let Some(failed) = FailedVector::of(stage, vector) {
+        return Some(failed.cause);
+    }
     let of_watch = || {
         stage.value(&UNPROVEN)?.iter().find(|unproven| *unproven == vector)?;
         let mut own = stage.value(&JOURNAL)?.into_iter().filter(|entry| entry.vector == vector);

@@ -93,6 +93,7 @@ spec:
   components: [{{name: $REGISTRY/{name}/chart:^0.1}}, {{name: $REGISTRY/{name}/web:^1}}]
   credentials: {{ocm: {{refs: [{{name: registry-login}}, {{name: registry-ca}}]}}}}
   vectorConfig: {{authored: {{motto: "it's \\"fresh\\":\\n- \${{id}} 🥐"}}}}
+  settle: 0s
   reconcileInterval: 10s"#
         ));
     }

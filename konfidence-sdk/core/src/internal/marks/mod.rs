@@ -16,6 +16,7 @@
 //! | `cleared` | Stage | promotion | policy, delivery |
 //! | `rolled-back` | Stage | promotion, git | promotion, policy, git |
 //! | those of [`rollbacks`] | Stage, promotion | promotion | git, promotion, policy |
+//! | `failed-vectors` | Stage | promotion | promotion, policy, application |
 //! | `returned` | Stage | promotion | delivery, policy, history |
 //! | `allowance` | Stage | policy | delivery, application, notification |
 //! | `overtaken-allowance` | Stage | policy | git |
@@ -54,7 +55,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::extension::Extension;
-use konfidence_types::history::ReleaseOverride;
+use konfidence_types::history::{ApprovalComment, ReleaseOverride};
 use konfidence_types::policy::PolicyTarget;
 use konfidence_types::{GoDuration, Stage, VectorPromotion, annotation};
 use kube::{Resource, ResourceExt};
@@ -77,6 +78,8 @@ pub const ABORTED: Extension<Abort> = Extension::new("konfidence.cloud/aborted")
 pub const ACCEPTED: Extension<Acceptance> = Extension::new("konfidence.cloud/accepted");
 /// Stage: the vectors that were rolled back, newest first.
 pub const ROLLED_BACK: Extension<Vec<String>> = Extension::new("konfidence.cloud/rolled-back");
+/// Stage: the vectors that were failing when a promotion replaced them, newest first. Git has its ledger instead (R110).
+pub const FAILED_VECTORS: Extension<Vec<FailedVector>> = Extension::new("konfidence.cloud/failed-vectors");
 /// Stage: after an abort it has been given its active vector again, which needs no second deployment (G52).
 pub const RETURNED: Extension<bool> = Extension::new("konfidence.cloud/returned");
 /// Stage: the vectors that have become active and have not passed their watch, newest first (G53).
@@ -150,6 +153,9 @@ pub struct Clearance {
     /// The users whose votes counted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub voters: Vec<String>,
+    /// The comments of those votes, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub comments: Vec<ApprovalComment>,
     /// The overrides that it rests on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<ReleaseOverride>,
@@ -391,6 +397,20 @@ pub fn vector_history(stage: &Stage) -> Vec<String> {
         return remote::activated(stage, &stage.spec.vector, is_active(stage));
     }
     stage.status.as_ref().map(|status| status.vector_history.clone()).unwrap_or_default()
+}
+
+/// An entry of [`FAILED_VECTORS`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedVector {
+    pub vector: String,
+    pub cause: String,
+    pub since: Timestamp,
+}
+
+impl FailedVector {
+    pub fn of(stage: &impl Resource, vector: &str) -> Option<Self> {
+        stage.value(&FAILED_VECTORS)?.into_iter().find(|failed| failed.vector == vector)
+    }
 }
 
 pub fn is_rolled_back(stage: &Stage, vector: &str) -> bool {

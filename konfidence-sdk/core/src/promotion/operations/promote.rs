@@ -212,10 +212,15 @@ fn next_promotion(
         let why = exhausted(snapshot).unwrap_or_else(|| "all sequence numbers are used up".to_owned());
         return Err(Refusal::Exhausted { config: key.clone(), why });
     };
+    let activated = stage.map(|stage| crate::internal::marks::vector_history(stage)).unwrap_or_default();
+    let is_return = request.rollback.is_some() || activated.iter().any(|earlier| earlier == request.vector);
     let source = match snapshot.source(&config.spec.source) {
         Ok(source) => Some(source),
         Err(missing @ Missing::Unreadable(_)) => {
             return Err(Refusal::SourceUnreadable { config: snapshot.key.clone(), missing });
+        }
+        Err(missing @ Missing::Unverified(_)) if !is_return => {
+            return Err(Refusal::SourceUnverified { config: snapshot.key.clone(), missing });
         }
         Err(_) => None,
     };

@@ -211,6 +211,14 @@ pub enum Refusal {
         /// The object that does not parse.
         missing: Missing,
     },
+    /// The config's source is a template that asks for signatures, and nothing has verified its vector.
+    #[error("config {config} promotes no new vector: {missing}")]
+    SourceUnverified {
+        /// The namespace and name of the config.
+        config: Key<VectorPromotionConfig>,
+        /// The template.
+        missing: Missing,
+    },
     /// The config is not on hold, so there is no hold to release.
     #[error("nothing is held by config {config}: {why}; drift is followed without a release")]
     NothingHeld {

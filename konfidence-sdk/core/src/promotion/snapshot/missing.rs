@@ -107,7 +107,8 @@ impl fmt::Display for Missing {
             Self::Unverified(key) => write!(
                 f,
                 "source VectorTemplate {key} has verifyArtifacts or verifyVector, but nothing has verified its vector: set its \
-                 annotation {} to assemble, or to external if another program verifies it",
+                 annotation {} to assemble, or to external if another program verifies it; with assemble, the \
+                 template's condition Ready says what has failed",
                 annotation::MODE
             ),
             Self::SourceStage(key) => {
