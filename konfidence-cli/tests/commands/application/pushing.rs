@@ -61,6 +61,30 @@ fn the_same_input_is_the_same_vector_and_has_only_what_the_chart_uses() {
     assert_has(&next, &["Secret db generates made anew with every upgrade"]);
 }
 
+/// D8
+#[test]
+fn no_secret_reaches_the_registry_beside_its_remedy() {
+    let template = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: '{{ .Values.password }}'} }";
+    let files = [CHART, ("app/templates/a.yaml", template), ("app/values.yaml", "password: hunter2")];
+    let Some(work) = Work::with(&files).map(Work::serving) else { return };
+    work.sh(&format!("init --secret password; {SET_UP}")).ok();
+    work.sh("for stage in dev prod; do kubectl -n shop-$stage create secret generic shop-values --from-literal=password=a; done
+        konfidence push --version 1.0.0")
+        .ok();
+    let packed = work.sh("tag=$(oras repo tags --plain-http $R/chart)
+        oras blob fetch --plain-http --output - $R/chart@$(oras manifest fetch --plain-http $R/chart:$tag |
+            grep -o 'sha256:[0-9a-f]*' | tail -n 1) | tar -xzO chart/values.yaml");
+    assert_eq!(packed.ok(), r#"{"password":""}"#);
+
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db-c92hhk85h4}, sops: {mac: x}, \
+        stringData: {a: 'ENC[AES256_GCM,data:x]', b: hunter2}}";
+    let Some(work) = Work::with(&[("app/a.yaml", secret)]).map(Work::serving) else { return };
+    work.sh(&format!("init --sops-secret keys; {SET_UP}")).ok();
+    assert_refused(&work.sh("konfidence push --dry-run"), &["the key b of Secret db-", "plainSecrets"]);
+    let waived = work.sh("echo 'plainSecrets: [db]' >>konfidence.yaml; konfidence push --dry-run");
+    assert!(!waived.stderr.contains("plainSecrets"), "{}", waived.stderr);
+}
+
 /// D9, D14, D15
 #[test]
 fn images_are_pinned_secrets_stay_hidden_and_a_rollback_of_a_store_warns() {

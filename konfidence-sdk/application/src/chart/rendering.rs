@@ -52,6 +52,7 @@ impl Rendering {
         stage.warnings.extend(unfilled(entry, &values, secrets));
         package.take_read_files(&values);
         package.restore_version(&values);
+        package.clear_defaults(secrets.keys());
         let archive = package.pack()?;
         if archive.len() > MAX_RELEASE_BYTES && package.without_subcharts().pack()?.len() > MAX_RELEASE_BYTES {
             let limit = MAX_RELEASE_BYTES >> 10;

@@ -83,6 +83,21 @@ impl Package {
         defaults.is_some_and(|defaults| value_at(&defaults, keys).is_some())
     }
 
+    /// Empties the chart's own default at each of these `paths`. Their values come from a Secret, and must not reach the registry.
+    pub(super) fn clear_defaults<'a>(&mut self, paths: impl Iterator<Item = &'a String>) {
+        let Some(stored) = self.files.get("values.yaml").and_then(|file| parse_map(file).ok()) else { return };
+        let mut defaults = stored.clone();
+        for keys in paths.map(|path| keys_of(path)) {
+            let keys: Vec<_> = keys.iter().map(String::as_str).collect();
+            if value_at(&stored, &keys).is_some_and(|default| default.is_string() || default.is_number()) {
+                set(&mut defaults, &keys, "".into());
+            }
+        }
+        if defaults != stored {
+            self.files.insert("values.yaml".into(), defaults.to_string().into());
+        }
+    }
+
     /// Returns whether the defaults or a template of the chart or a subchart name the value at `path`.
     pub(super) fn knows_value(&self, path: &str) -> bool {
         let keys = keys_of(path);

@@ -20,10 +20,16 @@ pub(super) fn warning(stages: &[RenderedStage]) -> Option<String> {
 pub(crate) fn refuse_plain(config: &Config, stages: &[RenderedStage]) -> Result<(), String> {
     let all = stages.iter().flat_map(secrets_in_files).filter_map(|it| Some((it.secret?, it.name)));
     let (secrets, exposed): (BTreeSet<_>, BTreeSet<_>) =
-        all.filter(|(secret, _)| !config.plain_secrets.contains(secret)).unzip();
+        all.filter(|(secret, _)| !config.plain_secrets.iter().any(|waived| is_named(secret, waived))).unzip();
     let Some(text) = describe(stages, &exposed) else { return Ok(()) };
     let names = Vec::from_iter(secrets).join(", ");
     Err(format!("{text}; if that content is not secret, add `plainSecrets: [{names}]` to konfidence.yaml"))
+}
+
+/// Returns whether `secret` is `name`, or that with the ten characters that Kustomize derives from the content.
+fn is_named(secret: &str, name: &str) -> bool {
+    let is_hash = |end: &str| end.len() == 10 && end.chars().all(|letter| "2456789bcdfghkmt".contains(letter));
+    secret == name || secret.rsplit_once('-').is_some_and(|(stem, end)| stem == name && is_hash(end))
 }
 
 /// Something secret in the files.
@@ -76,6 +82,13 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<Exposed> {
     let is_news = |key: &str, text: &str| is_secret(key, text) && !named_texts.contains(text);
     let has_cipher =
         |object: &Object| object.entries().iter().any(|(_, text)| text.contains(super::placeholders::ENCRYPTED));
+    // SOPS leaves a value readable if its rules do not select the key.
+    for secret in stage.objects.iter().filter(|object| object.is(Kind::Secret) && object.is_encrypted()) {
+        let readable = secret.entries().into_iter().filter(|(_, text)| !text.is_empty() && !text.starts_with("ENC["));
+        exposed.extend(
+            readable.map(|(key, _)| Exposed::new(format!("the key {key} of {}", secret.title()), Some(secret))),
+        );
+    }
     for object in stage.objects.iter().filter(|object| !object.is_encrypted() && !has_cipher(object)) {
         if object.is(Kind::Secret) && !object.varies() && object.has_data() {
             exposed.push(Exposed::new(object.title(), Some(object)));
