@@ -16,13 +16,13 @@ use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};
 
-use crate::exchange::{Answer, Exchange};
+use crate::exchange::{Answer, Exchange, FailedRun};
 use crate::fault::Fault;
 use crate::grants::Mark;
 use crate::load::apps::next_round;
 use crate::load::{self, Read, Subject};
 use crate::observe::kinds::{
-    Application, CronJob, DaemonSet, Deployment, HelmRelease, Job, Kustomization, Pod, StatefulSet,
+    Application, Canary, CronJob, DaemonSet, Deployment, HelmRelease, Job, Kustomization, Pod, Rollout, StatefulSet,
 };
 use crate::versions::{Contents, ReadVector};
 use crate::{GitReleases, Snapshot, decide, polls};
@@ -35,7 +35,7 @@ domain_store! {
 
 domain_store! {
     /// The further kinds that this domain lists: a project's Landscapes, and the workloads and pods of granted namespaces.
-    pub trait ClusterStore: Landscape, Deployment, StatefulSet, DaemonSet, CronJob, Job, Pod
+    pub trait ClusterStore: Landscape, Deployment, StatefulSet, DaemonSet, CronJob, Job, Pod, Rollout, Canary
 }
 
 /// Meaning of a step.
@@ -95,7 +95,7 @@ impl std::fmt::Debug for Nudge {
 /// The last job of each sort, with what it was asked.
 #[derive(Default)]
 pub struct Memory {
-    pub(crate) exchange: Option<(Exchange, RetriedJob<Arc<Answer>, Fault>)>,
+    pub(crate) exchange: Option<(Exchange, RetriedJob<Arc<Answer>, FailedRun>)>,
     pub(crate) reading: Option<(ReadVector, RetriedJob<Contents, Fault>)>,
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     nudges: Vec<konfidence_sdk_core::kernel::Job<()>>,

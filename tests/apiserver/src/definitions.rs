@@ -52,6 +52,18 @@ pub const ARGO_CD: Definitions = Definitions {
     sum: "h1:3hkR11XCp/nlyM2cWr3qeUSGuZgi3JkFdMpzgL5qOR8=",
     within: "manifests/crds/application-crd.yaml",
 };
+/// The kinds of Flagger.
+pub(crate) const FLAGGER: Definitions = Definitions {
+    module: "github.com/fluxcd/flagger@v1.44.0",
+    sum: "h1:JAb2mE3AAO5Y/JkfHy6xbFDPDPk9lGvqXwmtztNbdhw=",
+    within: "artifacts/flagger/crd.yaml",
+};
+/// The installation of Argo Rollouts, which has its kinds in one file.
+pub(crate) const ARGO_ROLLOUTS: Definitions = Definitions {
+    module: "github.com/argoproj/argo-rollouts@v1.11.0",
+    sum: "h1:KXMH/aYjQqRpHWpEJNXjT/DlvQihMPK0mdZHcYFbhYw=",
+    within: "manifests/install.yaml",
+};
 
 impl Definitions {
     /// Downloads the module unless Go has it in its cache, and returns the path for `kubectl apply -f`.

@@ -16,6 +16,7 @@
 
 pub mod argocd;
 mod build;
+pub mod canaries;
 pub mod definitions;
 pub mod envoy;
 pub mod etcd;

@@ -191,6 +191,7 @@ pub(super) const TIERS: &[Row] = {
         row("real-node", "pods", "verdicts_with_argo_cd", piece(Git, "argocd")),
         row("real-node", "pods", "verdicts_with_flux", piece(Git, "flux")),
         row("real-node", "pods", "the_defaults_of_git", piece(Git, "defaults")),
+        row("real-node", "pods", "canaries_are_judged", piece(Git, "canaries")),
         row("real-node", "pods", "the_stand_in_behaves_as_flux", part(Flux)),
         row("real-node", "pods", "the_image_runs_on_real_pods", part(Image)),
         row("real-node", "pods", "rollouts_survive_kills_on_real_pods", part(Kills)),

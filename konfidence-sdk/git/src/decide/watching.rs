@@ -1,5 +1,7 @@
 //! Whether the committed release runs or has failed: the verdict of its evidence, and how long that has lasted (V13 to V16, V20).
 
+use std::collections::BTreeMap;
+
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
@@ -11,9 +13,9 @@ use konfidence_types::deployer::DeployerReason::{
     ClusterUnreachable, Deploying, DeploymentStalled, Unconfirmed, Updating, VectorDeployed, WaitingForSync,
 };
 
-use super::own_changes;
 use super::suspects::suspects;
-use crate::evidence::{self, ReleaseCheck, Row, Source, State};
+use super::{digests, own_changes};
+use crate::evidence::{self, Digest, ReleaseCheck, Row, Source, State};
 use crate::exchange::Answer;
 use crate::load::View;
 use crate::observe::Sight;
@@ -49,6 +51,8 @@ pub(super) struct Watch {
     pub(super) own_failure: Option<String>,
     /// Why none of the observed objects can show whether it runs.
     pub(super) unconfirmable: Option<String>,
+    /// What runs under its tags, once its workloads have those.
+    pub(super) digests: BTreeMap<String, Digest>,
     /// Whether it lacks the pods with which a soak would count. `None`: that is not seen now.
     pub(super) is_scaled_to_zero: Option<bool>,
     /// Why the wanted vector is to be aborted.
@@ -89,6 +93,8 @@ pub(super) fn watch(
     // While a cluster is lost, only a failure that another one shows counts (V38).
     let loss = view.loss().filter(|_| verdict.state <= State::Applied);
     let verdict = if loss.is_some() { Row { state: State::Unknown, ..verdict } } else { verdict };
+    let digests = digests::running(view, &record, &release, &verdict, now);
+    let verdict = digests::kept(view, &release, &digests).map_or(verdict, Row::unconfirmable);
     forget_what_has_healed(view, &mut release, now);
     let has_run = release.phase == Phase::Running;
     let sees_pods = view.observed.iter().all(|object| object.sight == Sight::Pods);
@@ -159,7 +165,8 @@ pub(super) fn watch(
         is_troubled: is_troubled || drift.is_some() || unhealthy_meanwhile.is_some(),
         is_failing: (loss.is_none() && (is_failing || is_seen)).then_some(is_failing),
         own_failure: failing_pods.or(is_own_fault.then(|| verdict.text.clone())).map(|cause| foreign(&cause)),
-        unconfirmable: rows.iter().find(|row| row.is_unconfirmable).map(|row| foreign(&row.text)),
+        digests,
+        unconfirmable: rows.iter().chain([&verdict]).find(|row| row.is_unconfirmable).map(|row| foreign(&row.text)),
         is_scaled_to_zero: (verdict.state == State::Running).then(|| is_scaled_to_zero(view, &record, &release, now)),
         abort: None,
         changed_by_hand: drift.filter(|_| is_compared),

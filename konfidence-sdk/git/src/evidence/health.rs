@@ -48,7 +48,13 @@ impl ReleaseCheck<'_> {
             if let Some((pod, trouble)) = own_pods.find_map(|pod| Some((pod, pod.trouble(self.now)?))) {
                 return Some(format!("{subject} has the pod {}, which {}", pod.name, trouble.text));
             }
-            let (Progress::Down(text) | Progress::Failed(text)) = &workload.progress else { return None };
+            let serves = || workload.pods.iter().any(|pod| pod.is_ready && self.runs_these_versions(&pod.images));
+            let text = match &workload.progress {
+                Progress::Down(text) | Progress::Failed(text) => text,
+                // An analysis of other configuration says nothing against the versions that serve.
+                Progress::Aborted(text) if !serves() => text,
+                _ => return None,
+            };
             self.runs_these_versions(&workload.images).then(|| format!("{subject} {text}"))
         })
     }

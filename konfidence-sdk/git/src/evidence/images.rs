@@ -11,6 +11,9 @@ use crate::observe::{Kind, Observed, Sight, argocd, items, text};
 use crate::record::Release;
 use crate::versions::Version;
 
+/// Maximum number of kinds that a row names.
+const MAX_KINDS: usize = 4;
+
 /// A component with the version that a release gives it.
 pub(super) struct Component<'a> {
     pub(super) name: &'a str,
@@ -184,6 +187,42 @@ pub(super) fn rows(
     (rows.into_iter().map(|row| row.about(component)).collect(), seen_in)
 }
 
+/// Returns the row of a new image that may run in an object which is not read as a workload (V110).
+///
+/// An applier calls a kind healthy that it does not know either, so its status confirms nothing.
+pub(super) fn in_unknown_kind(
+    check: &ReleaseCheck<'_>,
+    component: &Component<'_>,
+    observed: &[&Observed],
+) -> Option<Row> {
+    if !component.is_changed || component.image.is_none() || check.has_run() {
+        return None;
+    }
+    let is_own = |image: &str| check.owners(image).any(|owner| owner.name == component.name);
+    let mut workloads = observed.iter().flat_map(|object| &object.workloads).filter(|workload| !workload.is_hook);
+    let is_in_workload = workloads.any(|workload| workload.images.iter().any(|image| is_own(image)));
+    observed.iter().filter(|object| object.sight == Sight::Pods).find_map(|object| {
+        let mut kinds = object.unknown_kinds();
+        if is_in_workload && !kinds.is_empty() {
+            // Only Argo CD says which of its other resources have the image too.
+            let uses = uses_of(check, component, object);
+            kinds.retain(|kind| uses.iter().any(|it| it.subject.split(' ').next() == kind.split('.').next()));
+        }
+        let kinds = kinds.into_iter().take(MAX_KINDS).reduce(|all, next| format!("{all} or {next}"))?;
+        let remedy = if object.has_unseen_rollout() {
+            "have an admin run `konfidence setup`, or `konfidence cluster grant` for another cluster, so that it may read Rollouts"
+        } else {
+            "check the version yourself, and approve it for the next stage"
+        };
+        let text = format!(
+            "{} may run {} in a {kinds}, and Konfidence cannot tell whether that is healthy; {remedy}",
+            object.name,
+            component.label()
+        );
+        Some(Row::unconfirmable(text).about(component))
+    })
+}
+
 fn changed_by_hand(component: &Component<'_>, other: &Use<'_>) -> Row {
     let text = format!(
         "{workload} runs {name} {running}, but git has {committed}; have Argo CD or Flux apply \
@@ -218,6 +257,13 @@ fn lacking(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &Observe
                 "{workload} has {old_version}, because YAML reads the tag {tag} as a number; put the tag in quotes"
             );
             Row::workload(State::Old, text)
+        }
+        _ if component.version.digest.is_empty() && split(other.image).1.starts_with("sha256:") => {
+            Row::unconfirmable(format!(
+                "{workload} names the image of {} only by a digest, so the tag in git may have no effect; promote the \
+                 digest too, with a field for it in konfidence.yaml",
+                component.name
+            ))
         }
         Kind::HelmRelease if !check.has_new_attempt(object) => super::flux::awaits_values(object, component),
         _ => {

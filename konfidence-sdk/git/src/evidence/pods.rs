@@ -95,7 +95,18 @@ fn rollout(check: &ReleaseCheck<'_>, workload: &Workload, is_ours: bool) -> Opti
     let is_slow = check.release.timers.working_since.is_some_and(|since| after(since, SLOW) <= check.now);
     let mut delayed = workload.pods.iter().filter(|_| is_slow);
     let delayed = delayed.find_map(|pod| Some(format!("{} {}", pod.name, pod.delay.as_ref()?)));
+    let is_new = check.has_changed(workload) && !check.has_run();
+    // A chart may change a template in other places than its images.
+    let may_be_analysed = is_new
+        && !check.release.goes_back
+        && check.changed().any(|component| component.image.is_none())
+        && workload.noticed_by.is_some_and(|time| check.now < time);
     let (state, text) = match &workload.progress {
+        Progress::Unknown(text) if is_new => return Some(Row::unconfirmable(format!("{} {text}", workload.name))),
+        Progress::Unknown(text) => (Running, &**text),
+        Progress::Done if may_be_analysed => (Waiting, "has changed, and waits for Flagger to notice that"),
+        // The previous pods still serve, so this failure is the new template's even if the workload was failing before.
+        Progress::Aborted(text) if is_new => (Failing(check.now), &**text),
         Progress::Untouched(text) if check.has_changed(workload) => (Waiting, &**text),
         Progress::Done | Progress::Untouched(_) => (Running, "is rolled out"),
         // The applier reports on its hooks, and may try one again.
@@ -103,9 +114,9 @@ fn rollout(check: &ReleaseCheck<'_>, workload: &Workload, is_ours: bool) -> Opti
         Progress::Failed(text) if is_ours => (Failing(check.now), &**text),
         Progress::Down(text) if is_ours && check.has_run() => (Failing(check.now), &**text),
         Progress::Down(text) | Progress::Rolling(text) if is_ours => (Applied, &**text),
-        Progress::Down(text) | Progress::Failed(text) => (Unhealthy, &**text),
+        Progress::Down(text) | Progress::Failed(text) | Progress::Aborted(text) => (Unhealthy, &**text),
         Progress::Rolling(text) if check.has_run() => (Applied, &**text),
-        Progress::Paused(text) | Progress::Rolling(text) => (Waiting, &**text),
+        Progress::Paused(text) | Progress::Rolling(text) | Progress::Analysing(text) => (Waiting, &**text),
     };
     let Some(pod) = delayed.filter(|_| state != Running) else {
         return Some(Row::workload(state, format!("{} {text}", workload.name)));

@@ -21,10 +21,6 @@ pub(super) struct Applier<'a> {
     pub(super) has_witness: bool,
 }
 
-fn unconfirmable(text: String) -> Row {
-    Row { is_unconfirmable: true, ..Row::applier(State::Unknown, text) }
-}
-
 fn has_chart(application: &Body, version: &str) -> bool {
     let sources = observe::argocd::sources(&application.spec);
     sources.iter().any(|source| is_same_chart_version(text(&source["targetRevision"]), version))
@@ -43,7 +39,7 @@ impl Applier<'_> {
     /// Returns the row of a version that may be meant for an object of this kind, unless another observed object can show it.
     fn passed_on(&self, kind: &str) -> Option<Row> {
         (!self.has_witness).then(|| {
-            unconfirmable(format!(
+            Row::unconfirmable(format!(
                 "{parent} applies an object of the kind {kind}, so its own status does not show whether {version} runs; have \
                  an admin run `konfidence setup` again, and if that finds no other object, name the Applications, \
                  HelmReleases or Kustomizations that deploy the version under `names`, `argocd` or `flux` in konfidence.yaml",
@@ -55,7 +51,7 @@ impl Applier<'_> {
 
     /// Returns the row of a chart or a base that the object has rendered itself, and that has these `installers` in it.
     fn rendered(&self, installers: &[&str]) -> Option<Row> {
-        let has_workloads = !self.object.inventory().is_empty() || observe::argocd::has_resource(self.body, "Rollout");
+        let has_workloads = !self.object.inventory().is_empty();
         match installers.first() {
             Some(kind) if !has_workloads && !self.has_witness => self.passed_on(kind),
             _ => Some(applied(self.object, self.component)),
@@ -136,7 +132,7 @@ impl Applier<'_> {
 
     /// Returns the row of a Kustomization whose pods are not read, and whose own status says nothing about them.
     fn blind(&self) -> Row {
-        unconfirmable(format!(
+        Row::unconfirmable(format!(
             "the status of {kustomization} does not show whether {version} is running; have an admin run \
              `konfidence setup` so that Konfidence may read the pods, or set `wait: true` on the Kustomization, \
              or list its workloads and HelmReleases under `flux` in konfidence.yaml",

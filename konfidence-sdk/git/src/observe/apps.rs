@@ -118,6 +118,7 @@ fn own_part(whole: &Observed, app: &str, target: &GitTarget) -> Observed {
         sight: whole.sight.clone(),
         workloads: own.into_iter().cloned().collect(),
         missing: whole.missing.clone(),
+        has_unread_rollout: whole.has_unread_rollout,
         ..Observed::new(whole.name.clone(), whole.body.clone())
     }
 }

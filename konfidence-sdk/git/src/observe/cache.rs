@@ -7,9 +7,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use kube::core::ApiResource;
 use serde_json::{Value, json};
 
+use super::canaries::ROLLOUT_HASH;
 use super::kinds::{self, Body};
-use super::workloads::{Workload, WorkloadKind, WorkloadName};
-use super::{Kind, Name, Observed, Sight, flux, items, text};
+use super::namespace::{Objects, add_workloads};
+use super::workloads::{Workload, WorkloadKind};
+use super::{Kind, Name, Observed, Sight, items, text};
 
 /// The owner of a Helm hook, which may belong to any HelmRelease.
 const ANY_OWNER: &str = "*";
@@ -54,11 +56,23 @@ pub(crate) enum Blind {
 
 impl ClusterCache {
     /// Returns the kinds that it holds.
-    pub fn kinds() -> [ApiResource; 9] {
+    pub fn kinds() -> [ApiResource; 11] {
         macro_rules! erased {
 ($($kind:ident),+) => { [$(ApiResource::erase::<kinds::$kind>(&())),+] };
 }
-        erased!(Application, HelmRelease, Kustomization, Deployment, StatefulSet, DaemonSet, CronJob, Job, Pod)
+        erased!(
+            Application,
+            HelmRelease,
+            Kustomization,
+            Deployment,
+            StatefulSet,
+            DaemonSet,
+            CronJob,
+            Job,
+            Pod,
+            Rollout,
+            Canary
+        )
     }
 
     /// Adds or replaces an object. Of a pod's spec only the images are kept.
@@ -177,53 +191,49 @@ impl State {
         serde_json::from_str(&self.objects.get(kind)?.get(namespace)?.get(name)?.json).ok()
     }
 
-    fn owned_by(&self, kind: &str, namespace: &str, owner: &str) -> Vec<Body> {
-        let all = self.objects.get(kind).and_then(|all| all.get(namespace)).into_iter().flat_map(BTreeMap::values);
-        let own = all.filter(|entry| [owner, ANY_OWNER].contains(&&*entry.owner));
-        own.filter_map(|entry| serde_json::from_str(&entry.json).ok()).collect()
-    }
-
     fn observe(&self, name: Name, is_granted: &dyn Fn(&str) -> bool) -> Observed {
         let body = self.get(&format!("{:?}", name.kind), &name.namespace, &name.object);
         let mut observed = Observed::new(name, body);
         let Some(namespaces) = observed.workload_namespaces() else {
             return Observed { sight: Sight::Elsewhere, ..observed };
         };
-        let may_list = self.may_read("Pod") && WorkloadKind::ALL.iter().all(|kind| self.may_read(&format!("{kind:?}")));
-        let sees_pods = |namespace: &str| may_list && is_granted(namespace);
-        let mut names = BTreeSet::from_iter(observed.inventory());
+        let may_list = self.may_read("Pod") && WorkloadKind::BUILT_IN.iter().all(|kind| self.may_read(kind.as_str()));
         for namespace in namespaces {
-            if !sees_pods(&namespace) {
-                observed.sight = Sight::NotGranted(namespace);
-            } else if let Some(release) = observed.body.as_ref().filter(|_| observed.name.kind == Kind::HelmRelease) {
-                names.extend(self.installed_by(release, &namespace));
+            if may_list && is_granted(&namespace) {
+                add_workloads(&mut observed, &namespace, &InNamespace { state: self, namespace: &namespace });
+                continue;
             }
-        }
-        let is_workload = matches!(observed.name.kind, Kind::Deployment | Kind::StatefulSet);
-        for name in names.into_iter().filter(|name| is_workload || sees_pods(&name.namespace)) {
-            let pods =
-                if sees_pods(&name.namespace) { self.owned_by("Pod", &name.namespace, &name.name) } else { Vec::new() };
-            match self.get(&format!("{:?}", name.kind), &name.namespace, &name.name) {
-                Some(body) => {
-                    let cluster = observed.name.cluster.clone();
-                    let is_scheduled = name.kind == WorkloadKind::CronJob;
-                    let jobs =
-                        if is_scheduled { self.owned_by("Job", &name.namespace, &name.name) } else { Vec::new() };
-                    observed.workloads.push(Workload { cluster, ..Workload::new(name, &body, &pods).with_jobs(&jobs) });
-                }
-                None => observed.missing.push(name),
+            // A workload that the stage names itself is judged by its status.
+            if let (Kind::Deployment | Kind::StatefulSet, Some(body)) = (observed.name.kind, &observed.body) {
+                let cluster = &observed.name.cluster;
+                let new = |name| Workload { cluster: cluster.clone(), ..Workload::new(name, body, &[]) };
+                observed.workloads = observed.inventory().into_iter().map(new).collect();
             }
+            observed.sight = Sight::NotGranted(namespace);
         }
         observed
     }
+}
 
-    fn installed_by(&self, release: &Body, namespace: &str) -> Vec<WorkloadName> {
-        let of_kind = |kind: WorkloadKind| {
-            let bodies = self.owned_by(&format!("{kind:?}"), namespace, release.name()).into_iter();
-            let own = bodies.filter(|body| flux::installs(release, body));
-            own.map(move |body| WorkloadName { kind, namespace: namespace.into(), name: body.name().into() })
-        };
-        WorkloadKind::ALL.into_iter().flat_map(of_kind).collect()
+struct InNamespace<'a> {
+    state: &'a State,
+    namespace: &'a str,
+}
+
+impl Objects for InNamespace<'_> {
+    fn may_read(&self, kind: &str) -> bool {
+        self.state.may_read(kind)
+    }
+
+    fn get(&self, kind: &str, name: &str) -> Option<Body> {
+        self.state.get(kind, self.namespace, name)
+    }
+
+    fn list(&self, kind: &str, owner: Option<&str>) -> Vec<Body> {
+        let all = self.state.objects.get(kind).and_then(|all| all.get(self.namespace));
+        let is_owned = |entry: &&Entry| owner.is_none_or(|owner| [owner, ANY_OWNER].contains(&&*entry.owner));
+        let own = all.into_iter().flat_map(BTreeMap::values).filter(is_owned);
+        own.filter_map(|entry| serde_json::from_str(&entry.json).ok()).collect()
     }
 }
 
@@ -232,7 +242,8 @@ fn owner<'a>(kind: &str, metadata: &'a Value) -> &'a str {
         let owners = items(&metadata["ownerReferences"]);
         let controller = owners.iter().find(|owner| owner["controller"] == true).or(owners.first());
         let name = controller.map_or("", |owner| text(&owner["name"]));
-        return name.strip_suffix(&format!("-{}", text(&metadata["labels"]["pod-template-hash"]))).unwrap_or(name);
+        let hash = ["pod-template-hash", ROLLOUT_HASH].iter().find_map(|label| metadata["labels"][label].as_str());
+        return hash.and_then(|hash| name.strip_suffix(hash)?.strip_suffix('-')).unwrap_or(name);
     }
     if let Some(schedule) = items(&metadata["ownerReferences"]).iter().find(|owner| owner["kind"] == "CronJob") {
         return text(&schedule["name"]);

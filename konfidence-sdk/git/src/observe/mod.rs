@@ -5,13 +5,17 @@
 //! | `read` | the requests, which stay within what an admin has granted |
 //! | `cache`, `apps` | the same for apps, from one cache for each cluster |
 //! | `argocd`, `flux` | what the status of each applier says |
+//! | `namespace` | which workloads an applier has, for both ways of reading |
 //! | `workloads` | what is kept of a workload and its pods |
+//! | `canaries` | the same with Argo Rollouts and Flagger |
 
 pub(crate) mod apps;
 pub(crate) mod argocd;
 pub(crate) mod cache;
+mod canaries;
 pub(crate) mod flux;
 pub mod kinds;
+mod namespace;
 pub(crate) mod read;
 pub(crate) mod workloads;
 
@@ -23,7 +27,7 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_types::git::GitTarget;
 use serde::Deserialize;
 use serde_json::Value;
-use workloads::{Workload, WorkloadName};
+use workloads::{Workload, WorkloadKind, WorkloadName};
 
 use crate::fault::Fault;
 use crate::record::Before;
@@ -116,6 +120,8 @@ pub(crate) struct Observed {
     pub(crate) workloads: Vec<Workload>,
     /// The workloads that it lists, and that do not exist.
     pub(crate) missing: Vec<WorkloadName>,
+    /// Whether it lists a Rollout, and its pods may be read but Rollouts may not.
+    has_unread_rollout: bool,
 }
 
 impl Observed {
@@ -128,6 +134,7 @@ impl Observed {
             sight: Sight::Pods,
             workloads: Vec::new(),
             missing: Vec::new(),
+            has_unread_rollout: false,
         }
     }
 
@@ -164,9 +171,30 @@ impl Observed {
 
     /// Returns whether it is degraded, where it applies only this app and no pod that is read could show the cause.
     pub(crate) fn is_degraded_without_pods(&self) -> bool {
-        let has_rollout = self.body.as_ref().is_some_and(|body| argocd::has_resource(body, "Rollout"));
-        let pods_decide = self.sight == Sight::Pods && !self.workloads.is_empty() && !has_rollout;
+        let pods_decide = self.sight == Sight::Pods && !self.workloads.is_empty() && !self.has_unseen_rollout();
         !pods_decide && self.neighbours.is_none() && self.before().health == crate::record::Health::Degraded
+    }
+
+    /// Returns whether it has a Rollout that is not among its `workloads`.
+    pub(crate) fn has_unseen_rollout(&self) -> bool {
+        let is_listed = || self.inventory().iter().any(|workload| workload.kind == WorkloadKind::Rollout);
+        self.has_unread_rollout || (self.sight != Sight::Pods && is_listed())
+    }
+
+    /// Returns the kinds among its objects that may start pods, and that are not read as workloads (V110).
+    pub(crate) fn unknown_kinds(&self) -> BTreeSet<String> {
+        let kinds: Vec<_> = match (&self.body, self.name.kind) {
+            (Some(body), Kind::Application) => {
+                argocd::resources(body).map(|it| [text(&it["group"]), text(&it["kind"])]).collect()
+            }
+            (Some(body), _) => flux::applied(body).map(|[group, kind, ..]| [group, kind]).collect(),
+            (None, _) => Vec::new(),
+        };
+        let is_unknown = |[group, kind]: &[&str; 2]| match WorkloadName::new(group, kind, "", "") {
+            Some(workload) => workload.kind == WorkloadKind::Rollout && self.has_unread_rollout,
+            None => kinds::may_start_pods(group, kind),
+        };
+        kinds.into_iter().filter(is_unknown).map(|[group, kind]| format!("{kind}.{group}")).collect()
     }
 
     /// Returns the kinds among its objects that deploy something in turn. Its own status does not say whether that runs.

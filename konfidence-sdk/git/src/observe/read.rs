@@ -8,9 +8,11 @@ use std::collections::btree_map::Entry;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::{Key, Query, StoreError};
 
+use super::canaries::ROLLOUT_HASH;
 use super::kinds::{self, Body};
-use super::workloads::{Workload, WorkloadKind, WorkloadName};
-use super::{Kind, Name, Observed, Sight, argocd, flux};
+use super::namespace::{Objects, add_workloads};
+use super::workloads::{Workload, WorkloadKind};
+use super::{Kind, Name, Observed, Sight, argocd};
 use crate::ClusterStore;
 use crate::load::Read;
 
@@ -19,8 +21,36 @@ pub(crate) struct Observer<'a> {
     read: &'a Read<'a>,
     cluster: Option<&'a (dyn ClusterStore + 'static)>,
     is_granted: &'a (dyn Fn(&str) -> bool + Sync),
-    /// By namespace and kind, where `None` stands for pods. A list that is forbidden is `None`.
-    lists: BTreeMap<(String, Option<WorkloadKind>), Option<Vec<Body>>>,
+    /// By namespace.
+    lists: BTreeMap<String, Lists>,
+}
+
+/// The lists of one namespace that were needed so far, by kind. One that is forbidden is `None`.
+#[derive(Default)]
+struct Lists(BTreeMap<&'static str, Option<Vec<Body>>>);
+
+impl Lists {
+    fn all(&self, kind: &str) -> &[Body] {
+        self.0.get(kind).and_then(Option::as_deref).unwrap_or_default()
+    }
+}
+
+impl Objects for Lists {
+    fn may_read(&self, kind: &str) -> bool {
+        self.0.get(kind).is_some_and(Option::is_some)
+    }
+
+    fn get(&self, kind: &str, name: &str) -> Option<Body> {
+        self.all(kind).iter().find(|body| body.name() == name).cloned()
+    }
+
+    fn list(&self, kind: &str, owner: Option<&str>) -> Vec<Body> {
+        let is_owned = |body: &&Body| {
+            let mut owners = body.metadata.owner_references.iter().flatten();
+            kind != "Pod" || owner.is_none_or(|name| owners.any(|owner| owner.name.starts_with(name)))
+        };
+        self.all(kind).iter().filter(is_owned).cloned().collect()
+    }
 }
 
 impl<'a> Observer<'a> {
@@ -50,31 +80,33 @@ impl<'a> Observer<'a> {
 
     /// Adds the workloads in one namespace, and returns whether they may be read.
     async fn add_workloads(&mut self, observed: &mut Observed, namespace: &str) -> Result<bool, StoreError> {
-        let mut listed = observed.inventory();
-        listed.retain(|workload| workload.namespace == namespace);
-        let helm_release = observed.body.clone().filter(|_| observed.name.kind == Kind::HelmRelease);
-        let mut kinds = Vec::from(WorkloadKind::ALL);
-        kinds.retain(|kind| helm_release.is_some() || listed.iter().any(|workload| workload.kind == *kind));
-        let jobs = kinds.contains(&WorkloadKind::CronJob).then_some(WorkloadKind::Job);
-        for kind in [None].into_iter().chain(kinds.iter().copied().chain(jobs).map(Some)) {
+        let listed = observed.inventory();
+        let has = |kind| listed.iter().any(|workload| workload.namespace == namespace && workload.kind == kind);
+        let is_needed = |kind: &WorkloadKind| {
+            observed.name.kind == Kind::HelmRelease
+                || has(*kind)
+                || (*kind == WorkloadKind::Job && has(WorkloadKind::CronJob))
+                || (*kind == WorkloadKind::Deployment && has(WorkloadKind::Rollout))
+        };
+        let mut kinds = vec!["Pod"];
+        kinds.extend(WorkloadKind::BUILT_IN.into_iter().filter(is_needed).map(WorkloadKind::as_str));
+        for kind in kinds {
             if !self.list(namespace, kind).await? {
                 return Ok(false);
             }
         }
-        let all = |kind| self.lists.get(&(namespace.to_owned(), kind)).and_then(Option::as_deref).unwrap_or_default();
-        for kind in kinds {
-            for body in all(Some(kind)) {
-                let name = WorkloadName { kind, namespace: namespace.into(), name: body.name().into() };
-                let is_listed = listed.contains(&name);
-                listed.retain(|other| *other != name);
-                if is_listed || helm_release.as_ref().is_some_and(|release| flux::installs(release, body)) {
-                    observed
-                        .workloads
-                        .push(Workload::new(name, body, all(None)).with_jobs(all(Some(WorkloadKind::Job))));
-                }
+        // Most clusters have neither kind, so each is listed only where something points to it.
+        let lists = &self.lists[namespace];
+        let has_rollout =
+            has(WorkloadKind::Rollout) || lists.all("Pod").iter().any(|pod| pod.label(ROLLOUT_HASH).is_some());
+        let has_canary =
+            lists.all("Deployment").iter().chain(lists.all("DaemonSet")).any(|it| it.owner("Canary").is_some());
+        for (kind, is_needed) in [("Rollout", has_rollout), ("Canary", has_canary)] {
+            if is_needed {
+                self.list(namespace, kind).await?;
             }
         }
-        observed.missing.extend(listed);
+        add_workloads(observed, namespace, &self.lists[namespace]);
         Ok(true)
     }
 
@@ -116,28 +148,24 @@ impl<'a> Observer<'a> {
     }
 
     /// Reads a list unless it is known, and returns whether it may be read.
-    async fn list(&mut self, namespace: &str, kind: Option<WorkloadKind>) -> Result<bool, StoreError> {
+    async fn list(&mut self, namespace: &str, kind: &'static str) -> Result<bool, StoreError> {
         let Some(cluster) = self.cluster.filter(|_| (self.is_granted)(namespace)) else { return Ok(false) };
-        let entry = match self.lists.entry((namespace.to_owned(), kind)) {
+        let entry = match self.lists.entry(namespace.into()).or_default().0.entry(kind) {
             Entry::Occupied(known) => return Ok(known.get().is_some()),
             Entry::Vacant(entry) => entry,
         };
         let read = Reader::cached(cluster).live().optional();
-        macro_rules! bodies {
-            ($kind:ident) => {
-                read.list(&Query::<kinds::$kind>::within(namespace))
-                    .await
-                    .map(|listed| listed.items.iter().map(|it| it.0.clone()).collect())
+        macro_rules! by_kind {
+            ($($kind:ident),+) => {
+                match kind {
+                    $(stringify!($kind) => read.list(&Query::<kinds::$kind>::within(namespace))
+                        .await
+                        .map(|listed| listed.items.iter().map(|it| it.0.clone()).collect()),)+
+                    _ => Ok(Vec::new()),
+                }
             };
         }
-        let listed = match kind {
-            None => bodies!(Pod),
-            Some(WorkloadKind::Deployment) => bodies!(Deployment),
-            Some(WorkloadKind::StatefulSet) => bodies!(StatefulSet),
-            Some(WorkloadKind::DaemonSet) => bodies!(DaemonSet),
-            Some(WorkloadKind::CronJob) => bodies!(CronJob),
-            Some(WorkloadKind::Job) => bodies!(Job),
-        };
+        let listed = by_kind!(Pod, Deployment, StatefulSet, DaemonSet, CronJob, Job, Rollout, Canary);
         let listed = match listed {
             Err(StoreError::Forbidden { .. }) => None,
             listed => Some(listed?),

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::kinds::Body;
-use super::{cause, condition, items, text};
+use super::{canaries, cause, condition, image_name, items, text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(crate) enum WorkloadKind {
@@ -18,10 +18,24 @@ pub(crate) enum WorkloadKind {
     DaemonSet,
     CronJob,
     Job,
+    Rollout,
 }
 
 impl WorkloadKind {
-    pub(super) const ALL: [Self; 5] = [Self::Deployment, Self::StatefulSet, Self::DaemonSet, Self::CronJob, Self::Job];
+    /// Kubernetes' own kinds. Pods count only where all of them may be read.
+    pub(super) const BUILT_IN: [Self; 5] =
+        [Self::Deployment, Self::StatefulSet, Self::DaemonSet, Self::CronJob, Self::Job];
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Deployment => "Deployment",
+            Self::StatefulSet => "StatefulSet",
+            Self::DaemonSet => "DaemonSet",
+            Self::CronJob => "CronJob",
+            Self::Job => "Job",
+            Self::Rollout => "Rollout",
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,8 +48,9 @@ pub(crate) struct WorkloadName {
 impl WorkloadName {
     /// Returns the name of a resource, if that is a workload.
     pub(super) fn new(group: &str, kind: &str, namespace: &str, name: &str) -> Option<Self> {
-        let kind = serde_json::from_value(kind.into()).ok().filter(|_| ["apps", "batch"].contains(&group))?;
-        Some(Self { kind, namespace: namespace.into(), name: name.into() })
+        let kind = serde_json::from_value(kind.into()).ok()?;
+        let groups: &[&str] = if kind == WorkloadKind::Rollout { &["argoproj.io"] } else { &["apps", "batch"] };
+        groups.contains(&group).then(|| Self { kind, namespace: namespace.into(), name: name.into() })
     }
 }
 
@@ -58,6 +73,12 @@ pub(crate) enum Progress {
     Down(String),
     /// Kubernetes has given up on it.
     Failed(String),
+    /// Argo Rollouts or Flagger has yet to decide about its template. They have timeouts of their own.
+    Analysing(String),
+    /// One of them has rejected its template, and the previous pods serve.
+    Aborted(String),
+    /// It is managed by an object that may not be read.
+    Unknown(String),
 }
 
 #[derive(Clone, Debug)]
@@ -76,6 +97,8 @@ pub(crate) struct Workload {
     pub(crate) is_complete: bool,
     /// For a CronJob: its last Job that has ended.
     pub(crate) last_job: Option<Box<Self>>,
+    /// With Flagger: by when that has noticed the last change of the template, if nothing shows that it has.
+    pub(crate) noticed_by: Option<Timestamp>,
 }
 
 #[derive(Clone, Debug)]
@@ -84,6 +107,8 @@ pub(crate) struct Pod {
     /// What identifies its workload and the template that it was made from.
     pub(crate) template: String,
     pub(crate) images: Vec<String>,
+    /// Its images as `NAME@DIGEST`: those that its spec pins, and then those that the kubelet reports.
+    pub(crate) pulled: Vec<String>,
     pub(crate) is_ready: bool,
     /// Why it is not ready, if it has no trouble.
     pub(crate) delay: Option<String>,
@@ -105,9 +130,8 @@ impl Pod {
 }
 
 impl Workload {
-    /// `pods` are all those of its namespace.
+    /// `pods` may include those of other workloads.
     pub(super) fn new(name: WorkloadName, body: &Body, pods: &[Body]) -> Self {
-        let parent = if name.kind == WorkloadKind::CronJob { &body.spec["jobTemplate"]["spec"] } else { &body.spec };
         let annotations = body.metadata.annotations.iter().flatten();
         let progress = progress(name.kind, body);
         let mut own: Vec<_> =
@@ -120,7 +144,7 @@ impl Workload {
         Self {
             cluster: String::new(),
             uid: body.metadata.uid.clone(),
-            images: images(&parent["template"]["spec"]),
+            images: template_images(body),
             is_hook: annotations
                 .map(|(key, _)| key)
                 .any(|key| key == "helm.sh/hook" || key == "argocd.argoproj.io/hook"),
@@ -128,6 +152,7 @@ impl Workload {
             generation: body.metadata.generation.filter(|_| name.kind == WorkloadKind::StatefulSet),
             is_complete: name.kind == WorkloadKind::Job && condition(body, "Complete")["status"] == "True",
             last_job: None,
+            noticed_by: None,
             progress,
             name,
         }
@@ -160,28 +185,71 @@ fn images(pod: &Value) -> Vec<String> {
     containers.map(|container| text(&container["image"]).to_owned()).collect()
 }
 
+fn template_images(workload: &Body) -> Vec<String> {
+    images(&workload.spec.get("jobTemplate").map_or(&workload.spec, |job| &job["spec"])["template"]["spec"])
+}
+
 fn is_owner(workload: &WorkloadName, pod: &Body) -> bool {
-    let (kind, name) = match (workload.kind, pod.label("pod-template-hash")) {
-        (WorkloadKind::Deployment, Some(hash)) => ("ReplicaSet".into(), format!("{}-{hash}", workload.name)),
-        (kind, _) => (format!("{kind:?}"), workload.name.clone()),
+    let hash = match workload.kind {
+        WorkloadKind::Deployment => pod.label("pod-template-hash"),
+        WorkloadKind::Rollout => pod.label(canaries::ROLLOUT_HASH),
+        _ => None,
     };
-    pod.metadata.owner_references.iter().flatten().any(|owner| owner.kind == kind && owner.name == name)
+    match hash {
+        Some(hash) => pod.owner("ReplicaSet") == Some(&format!("{}-{hash}", workload.name)),
+        None => pod.owner(workload.kind.as_str()) == Some(&workload.name),
+    }
+}
+
+/// Returns whether the status of `owner` shows that its pod with this `hash` was made from the present template.
+fn has_present_template(kind: WorkloadKind, owner: &Body, hash: &str) -> bool {
+    let status = &owner.status;
+    let is_observed = status["observedGeneration"].as_i64() >= owner.metadata.generation;
+    match kind {
+        WorkloadKind::Job | WorkloadKind::CronJob => true,
+        WorkloadKind::Rollout => canaries::is_observed(owner) && status["currentPodHash"] == hash,
+        WorkloadKind::StatefulSet if status["updateRevision"].is_string() => {
+            is_observed && status["updateRevision"] == hash
+        }
+        _ => {
+            let [all, updated, _] = workloads::pod_counts(kind.as_str(), &json!({"status": status}));
+            is_observed && updated >= all
+        }
+    }
+}
+
+/// Returns the images of a pod that was made from `template`. Admission may have replaced a tag by its digest.
+fn with_tags(images: Vec<String>, template: &[String]) -> Vec<String> {
+    let with_tag = |image: String| {
+        let name = image_name(&image);
+        let has_only_digest = image.contains(&format!("{name}@"));
+        template.iter().find(|written| has_only_digest && image_name(written) == name).cloned().unwrap_or(image)
+    };
+    images.into_iter().map(with_tag).collect()
 }
 
 fn pod_of(workload: &WorkloadName, owner: &Body, pod: &Body) -> Pod {
-    let hashes = ["pod-template-hash", "controller-revision-hash", "batch.kubernetes.io/controller-uid"];
+    let hashes =
+        ["pod-template-hash", canaries::ROLLOUT_HASH, "controller-revision-hash", "batch.kubernetes.io/controller-uid"];
     let hash = hashes.into_iter().find_map(|label| pod.label(label)).unwrap_or_default();
+    let template = template_images(owner);
+    let mut images = images(&pod.spec);
+    let statuses = ["containerStatuses", "initContainerStatuses"].into_iter().flat_map(|list| items(&pod.status[list]));
+    let pulled = images.iter().map(String::as_str).chain(statuses.map(|container| text(&container["imageID"])));
+    let pulled = pulled.filter(|image| image.contains('@')).map(str::to_owned).collect();
+    if images.iter().any(|image| image.contains('@')) && has_present_template(workload.kind, owner, hash) {
+        images = with_tags(images, &template);
+    }
     let is_on_delete = owner.spec["updateStrategy"]["type"] == "OnDelete";
     // A DaemonSet does not report its revision.
-    let is_outdated = owner.status["updateRevision"]
-        .as_str()
-        .map_or(images(&pod.spec) != images(&owner.spec["template"]["spec"]), |it| it != hash);
+    let is_outdated = owner.status["updateRevision"].as_str().map_or(images != template, |it| it != hash);
     let is_in_order = workload.kind == WorkloadKind::StatefulSet && owner.spec["podManagementPolicy"] != "Parallel";
     Pod {
         blocks: is_outdated && (is_on_delete || is_in_order),
         name: pod.name().into(),
         template: format!("{} {hash}", workload.name),
-        images: images(&pod.spec),
+        images,
+        pulled,
         is_ready: condition(pod, "Ready")["status"] == "True",
         delay: pods::cause(&pod.status).or_else(|| pods::delay(&pod.status)),
         troubles: pods::troubles(&pod.status).collect(),
@@ -197,7 +265,8 @@ fn progress(kind: WorkloadKind, body: &Body) -> Progress {
             Progress::Failed(format!("has failed{}", cause(condition(body, "Failed"))))
         }
         WorkloadKind::Job => Progress::Rolling("is running".into()),
-        _ => rollout(&format!("{kind:?}"), body),
+        WorkloadKind::Rollout => canaries::of_rollout(body),
+        _ => rollout(kind.as_str(), body),
     }
 }
 

@@ -12,7 +12,7 @@ const DIRECT: &str = "approval: false";
 
 /// What a pod does.
 #[derive(Clone, Copy)]
-enum Pod {
+pub(super) enum Pod {
     Runs,
     /// Since this Unix time, it has been ending every 40 seconds for this reason.
     Ends(i64, &'static str),
@@ -27,7 +27,7 @@ fn template(image: &str) -> Value {
 }
 
 /// Returns a Deployment that is named after `image`, and its pods at the time `now`.
-fn deployment(folder: &str, image: &str, pods: &[Pod], now: i64) -> Vec<Value> {
+pub(super) fn deployment(folder: &str, image: &str, pods: &[Pod], now: i64) -> Vec<Value> {
     let (name, tag) = image.split_once(':').unwrap();
     let time = |second| Timestamp::from_second(second).unwrap();
     let count = pods.len();
@@ -72,7 +72,7 @@ impl Team<'_> {
         self.clock.now().as_second()
     }
 
-    fn pass(&self, seconds: i64) {
+    pub(super) fn pass(&self, seconds: i64) {
         (0..seconds / 30).for_each(|_| ready(self.pause(std::time::Duration::ZERO)));
     }
 

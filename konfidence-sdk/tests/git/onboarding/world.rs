@@ -73,6 +73,8 @@ pub(super) struct Team<'a> {
     pub(super) resources: RefCell<Resources>,
     /// Whether the tag is the version of a chart, which the Application has as a further source.
     pub(super) is_chart: Cell<bool>,
+    /// A kind that may not be listed.
+    pub(super) forbidden: Cell<&'static str>,
     pub(super) project: Project<MemoryStore>,
     pub(super) git: Arc<MemoryGit>,
     /// The kind and the name of each role and binding.
@@ -139,6 +141,7 @@ pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl F
         others: Cell::new(|_| Vec::new()),
         resources: RefCell::new(Box::new(|_, _, _| Vec::new())),
         is_chart: Cell::new(false),
+        forbidden: Cell::new(""),
         project,
         git,
         rbac,
@@ -204,7 +207,8 @@ impl Team<'_> {
             let mut resources = Vec::new();
             for object in self.resources.borrow()(folder, tag, self.clock.now().as_second()) {
                 let (kind, metadata) = (object["kind"].as_str().unwrap(), &object["metadata"]);
-                let group = if kind.ends_with("Job") { "batch" } else { "apps" };
+                let built_in = if kind.ends_with("Job") { "batch" } else { "apps" };
+                let group = object["apiVersion"].as_str().and_then(|it| it.split('/').next()).unwrap_or(built_in);
                 let listed =
                     json!({"group": group, "kind": kind, "namespace": metadata["namespace"], "name": metadata["name"]});
                 resources.extend(metadata["ownerReferences"].is_null().then_some(listed));
@@ -224,6 +228,9 @@ impl Team<'_> {
             self.cluster
                 .0
                 .put("Application", if self.is_chart.get() { with_chart(application, tag) } else { application });
+        }
+        if !self.forbidden.get().is_empty() {
+            self.cluster.0.forbid(self.forbidden.get());
         }
     }
 

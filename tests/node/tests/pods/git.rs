@@ -131,3 +131,15 @@ fn the_defaults_stop_a_bad_version() {
         APPLIERS.iter().flat_map(|applier| cases.map(|case| format!("defaults.sh {applier}-{case} {applier} {case}"))),
     );
 }
+
+/// V109
+#[test]
+#[ignore = "runs on a node"]
+fn canaries_decide_what_runs() {
+    let _argocd = install("--no-registry");
+    script(&format!("canary-controllers.sh {}", real_apiserver::canaries::build().unwrap().display()));
+    let tools = ["flagger", "rollout", "reference"];
+    side_by_side(
+        APPLIERS.iter().flat_map(|applier| tools.map(|tool| format!("canaries.sh {applier}-{tool} {applier} {tool}"))),
+    );
+}

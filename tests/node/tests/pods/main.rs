@@ -120,6 +120,9 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only git/defaults` runs it"]
     the_defaults_of_git_hold_on_real_pods: ["git::the_defaults"];
 
+    #[ignore = "needs root; `cargo xtask test --only git/canaries` runs it"]
+    canaries_are_judged_on_real_pods: ["git::canaries_"];
+
     #[ignore = "needs root; `cargo xtask test --only git/repositories` runs it"]
     whole_repositories_reach_real_pods: ["git::repositories_are"];
 
@@ -196,6 +199,9 @@ fn on_a_node(filters: &[&str]) {
     if filters.iter().any(|filter| filter.starts_with("git::")) {
         // The node cannot fetch them.
         git::programs();
+    }
+    if filters.contains(&"git::canaries_") {
+        real_apiserver::canaries::build().unwrap();
     }
     let node = Node::up(&folder, Lifetime::Supervised).unwrap();
     let this = env::current_exe().unwrap();
