@@ -1,8 +1,9 @@
 //! `konfidence history`: who released what to a stage, and what served at a time.
 
 use clap::{Args, ValueEnum};
-use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
+use jiff::{SignedDuration, Timestamp, civil, tz::TimeZone};
 use konfidence_sdk::application::services::Provenance;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::history::{Unit, outcome, serving_at};
 use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::promotion::split_vector;
@@ -48,7 +49,8 @@ impl When {
 fn when(text: &str) -> Result<When, &'static str> {
     let in_utc = || text.parse::<civil::DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|it| it.timestamp());
     let ago = || {
-        text.parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok().map(|it| When::Ago(it.abs()))
+        let age = parse_duration(text.trim_start_matches('-').trim_end_matches(" ago")).ok()?;
+        Some(When::Ago(age.as_signed_duration()))
     };
     text.parse()
         .ok()
@@ -265,11 +267,23 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
                 .filter(|(_, text)| !text.is_empty())
                 .map(|(label, text)| format!("  {label}: {}", OneLine(text))),
         );
+        let comments = release.comments.iter().filter(|comment| comment.text != release.reason);
+        lines.extend(comments.map(|it| format!("  {}", OneLine(it))));
+        lines.extend(merge(release).map(|it| format!("  {}", OneLine(&it))));
         lines.extend(release.overrides.iter().map(|it| format!("  {}", OneLine(it))));
         lines.extend(release.changed_by_hand.iter().map(|it| format!("  {}", OneLine(it))));
     }
     lines.extend(events.map(line_of));
     lines.join("\n")
+}
+
+/// Describes the pull request of a release, if Konfidence has opened one.
+fn merge(release: &Release) -> Option<String> {
+    match (&*release.pull_request, &*release.merged_by) {
+        ("", _) => None,
+        (link, "") => Some(format!("pull request: {link}")),
+        (link, account) => Some(format!("pull request: {link}, merged by {account}")),
+    }
 }
 
 /// Keeps a spreadsheet from taking a text for a formula, also one that splits its lines at semicolons.
@@ -287,7 +301,9 @@ fn inert(text: &str) -> String {
 fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
     let mut writer = csv::Writer::from_writer(Vec::new());
     let headers = "promotedAt servedAt failedAt outcome vector previous promotion requestedBy reason approvedBy overrides rollback failure gap";
-    writer.write_record(headers.split(' ').chain(app_column(rows).iter().copied()))?;
+    // New columns come last, so that a sheet which reads the others by their position keeps working.
+    let further = ["commit", "pullRequest", "mergedBy", "comments"];
+    writer.write_record(headers.split(' ').chain(app_column(rows).iter().copied()).chain(further))?;
     for Row { app, outcome, release: it, .. } in rows {
         let times = [&it.promoted_at, &it.served_at, &it.failed_at].map(|it| time(it.as_ref()));
         let overrides = it.overrides.iter().map(ToString::to_string).collect::<Vec<_>>().join(" | ");
@@ -304,7 +320,9 @@ fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
             &it.failure,
             &it.gap,
         ];
-        writer.write_record(times.into_iter().chain(texts.map(inert)).chain(app.map(inert)))?;
+        let comments = it.comments.iter().map(ToString::to_string).collect::<Vec<_>>().join(" | ");
+        let further = [&*it.commit, &it.pull_request, &it.merged_by, &comments];
+        writer.write_record(times.into_iter().chain(texts.into_iter().chain(*app).chain(further).map(inert)))?;
     }
     writer.flush()?;
     Ok(String::from_utf8_lossy(writer.get_ref()).into_owned())
@@ -321,6 +339,20 @@ mod tests {
         let sheet =
             spreadsheet(&[Row { app: None, outcome: "Served", release: &release, origin: None, secrets: Vec::new() }])
                 .expect("a sheet");
-        assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,"#));
+        assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,,,,,"#));
+    }
+
+    #[test]
+    fn v126_the_sheet_and_the_table_name_the_merge() {
+        let mut release = Release::default();
+        (release.commit, release.merged_by) = ("a1b2".into(), "carla".into());
+        release.pull_request = "https://git.example/pulls/7".into();
+        release.comments.push(konfidence_types::history::ApprovalComment::new("ben", "tested"));
+        let rows = [Row { app: Some("cart"), outcome: "Served", release: &release, origin: None, secrets: Vec::new() }];
+        let sheet = spreadsheet(&rows).expect("a sheet");
+        assert!(sheet.contains(",gap,app,commit,pullRequest,mergedBy,comments\n"), "{sheet}");
+        assert!(sheet.ends_with(",cart,a1b2,https://git.example/pulls/7,carla,ben commented: tested\n"), "{sheet}");
+        let below = "  ben commented: tested\n  pull request: https://git.example/pulls/7, merged by carla";
+        assert!(table(&rows, &[]).ends_with(below));
     }
 }

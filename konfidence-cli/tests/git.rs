@@ -82,7 +82,7 @@ mkdir dev prod; echo 'image: {tag: v1}' | tee {dev,prod}/{cart,old,web}.yaml
 git add .; git commit -qm begin; git push -qu origin main; git checkout -qb unpushed
 konfidence init '{stage}/{app}.yaml'; grep 'branch: main' konfidence.yaml
 konfidence try --console off &>~/log & trap 'kill %1' EXIT
-until grep -q ^ready ~/log; do kill -0 %1; sleep 0.3; done
+until grep -q ^ready ~/log; do kill -0 %1; sleep 0.3; done; grep 'starting 6 Stages: ' ~/log
 eval "$(grep -E '^  (cd|export) ' ~/log)"
 sed -i s/v1/v2/ dev/cart.yaml; echo '[' >dev/web.yaml; git mv dev/{old,new}.yaml; git rm -q prod/old.yaml
 git commit -qam edits; git push -q
@@ -103,7 +103,7 @@ echo "left:" $(konfidence get configs -o name | sed 's,.*/,,') $(git -C ~/remote
 
 /// Runs a script in an empty home folder, and returns what it has printed.
 #[allow(clippy::expect_used, reason = "clippy knows tests by their attribute only")]
-fn run_script(script: &str) -> String {
+pub(crate) fn run_script(script: &str) -> String {
     let home = tempfile::tempdir().expect("a folder");
     let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
     let mut shell = std::process::Command::new("bash");
@@ -111,7 +111,7 @@ fn run_script(script: &str) -> String {
     run(shell.env("PATH", format!("{}:{}", programs.display(), tools::path().display()))).ok()
 }
 
-/// V28
+/// V28, V135
 #[test]
 fn a_trial_spares_the_remote_and_only_prune_removes_an_app() {
     if !tools::has(&["git"], "a trial of apps") {
@@ -143,6 +143,8 @@ git pull -q; [ "$(sort -u prod/*)" = 'tag: v1' ]
 konfidence history --to prod
 sed -i s/v2/v3/ dev/web.yaml; git commit -qam next; git push -q
 until rejected=$(konfidence reject web --to prod --version v3 -m no -o name); do ((SECONDS < 600)); sleep 1; done
+until konfidence diff --to prod | grep 'web in prod: web v3 was rejected'; do ((SECONDS < 600)); sleep 1; done
+konfidence history web --to prod -o csv | grep "$(git log -1 --format=%H -- prod/web.yaml)"
 konfidence rollback web --to dev -m slow --wait
 refuses 3 'releases web=v3' konfidence retry "${rejected##*/}"
 konfidence retry "${rejected##*/}" -m 'releases web=v3'"#;

@@ -17,15 +17,16 @@ use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
 use super::watching::{Watch, with_all_components};
-use super::{eligibility, failures, forms, outages, rollbacks, stores};
+use super::{eligibility, failures, forms, merges, outages, rollbacks, stores};
 use crate::evidence::ReleaseCheck;
 use crate::exchange::Answer;
 use crate::load::View;
+use crate::observe::apps::clusters_of;
 use crate::observe::image_name;
 use crate::observe::workloads::Workload;
 use crate::record::{Phase, Record};
 use crate::versions::{source_key, vector_of};
-use crate::{Action, GitReleases, access, branches, fields};
+use crate::{Action, GitReleases, access, branches, expiry, fields};
 
 /// Size of a ledger from which it forgets all but its two newest entries, the oldest first.
 const MAX_BYTES: usize = 32 << 10;
@@ -86,10 +87,15 @@ fn with_troubles(view: &View, mut ledger: Ledger, answer: Option<&Answer>, now: 
         .pending
         .as_ref()
         .is_some_and(|it| it.release.phase == Phase::Proposing && view.is_active(&it.release.id));
+    ledger.awaited_merge = merges::awaited(view, ledger.awaited_merge, answer, now);
     if let Some(answer) = answer {
-        let end = answer.token_expiry.filter(|end| access::expires_soon(*end, now));
+        let end = answer.token_expiry.filter(|end| expiry::is_near(*end, now));
         ledger.token_expiry = end.map(|end| (access::repository_of(&view.target.url), end));
     }
+    let grant_ends = clusters_of(&view.target)
+        .into_iter()
+        .filter_map(|cluster| Some((cluster.to_owned(), expiry::of_kubeconfig(forms::of(view).kubeconfig(cluster)?)?)));
+    ledger.grant_expiry = grant_ends.filter(|(_, end)| expiry::is_near(*end, now)).min_by_key(|(_, end)| *end);
     if view.target.pull_request {
         ledger.identity.get_or_insert_with(|| branches::identity(&*view.stage));
     }
@@ -134,6 +140,7 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     if record.edit.is_none() {
         // A revert brings a vector back, and must not hide the configuration with which that has first come.
         entry.arrival = entry.arrival.or(committed.arrival.clone());
+        entry.last_commit = committed.brought_by.clone().or(entry.last_commit);
     }
     if let Some((watch, is_failing)) = watch.and_then(|watch| Some((watch, watch.is_failing?))) {
         if watch.own_failure.is_some() || !lacks_recovered_pod(view, record, &entry, now) {
@@ -149,6 +156,7 @@ pub(super) fn updated(view: &View, record: &Record, watch: Option<&Watch>, now: 
     }
     if let Some(watch) = watch.filter(|_| view.loss().is_none()) {
         entry.unconfirmable.clone_from(&watch.unconfirmable);
+        entry.digests.extend(watch.digests.iter().map(|(name, digest)| (name.clone(), digest.digits.clone())));
     }
     entry.active = None;
     note_end_of_active(view, &mut ledger, now);

@@ -16,11 +16,13 @@
 //! | `jobs` | when the repository is asked, and Argo CD is nudged |
 //! | `reports` | the conditions, from which delivery and users learn all that |
 //! | `ledger`, `arrival` | what the Stage shows of its versions, and of the commits that have brought them |
+//! | `merges` | which pull request waits for a person |
 //! | `outages` | since when the repository cannot be read or written |
 //!
 //! A decision that changes the record does little else, so every push, abort and report follows from a stored record.
 
 mod arrival;
+mod digests;
 mod eligibility;
 mod failures;
 mod forms;
@@ -29,6 +31,7 @@ mod guards;
 mod hotfixes;
 mod jobs;
 mod ledger;
+mod merges;
 pub(crate) mod message;
 mod outages;
 mod own_changes;

@@ -2,13 +2,13 @@
 
 use serde_json::Value;
 
-use super::ReleaseCheck;
 use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
 use super::flux::has_replaced_value;
 use super::rendered::has_old_chart;
+use super::{ReleaseCheck, drift};
 use crate::observe::argocd::{
-    cannot_compare, failed_hydration, has_compared_its_spec, has_resource, health_word, is_retrying, operation,
-    out_of_sync, phase, result, sources, syncs_by_itself, title,
+    cannot_compare, failed_hydration, has_compared_its_spec, has_resource, health_word, is_dry_run, is_retrying,
+    operation, out_of_sync, phase, result, sources, syncs_by_itself, title,
 };
 use crate::observe::kinds::Body;
 use crate::observe::{Observed, Sight, cause, items, text};
@@ -43,6 +43,7 @@ pub(super) fn is_our_sync(check: &ReleaseCheck<'_>, object: &Observed, applicati
     let resources = items(&result(application)["resources"]);
     let mut images = resources.iter().flat_map(|synced| items(&synced["images"])).map(text);
     check.has_new_attempt(object)
+        && !is_dry_run(application)
         && (has_synced_values(check, object, application) || images.any(|image| check.is_new_image(image)))
 }
 
@@ -62,7 +63,7 @@ fn may_have_synced_values(check: &ReleaseCheck<'_>, object: &Observed, applicati
     has_synced_values(check, object, application) || object.synced_revision(check.target).is_some_and(is_unasked)
 }
 
-fn mentions(value: &Value, tag: &str) -> bool {
+pub(super) fn mentions(value: &Value, tag: &str) -> bool {
     let is_gap = |letter: char| !letter.is_ascii_alphanumeric() && !"._-+".contains(letter);
     !tag.is_empty() && value.to_string().split(is_gap).any(|word| word == tag)
 }
@@ -164,12 +165,11 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
                 "{argo_application} has not fetched the commit yet; by default, Argo CD polls git every three minutes"
             ),
         ),
-        _ if !is_ours && out_of_sync(application).next().is_some() && !check.release.changed.is_empty() => {
-            if syncs_by_itself(application) {
-                (Old, format!("{argo_application} has not begun to sync; a sync window may be closed"))
-            } else {
-                (Old, format!("{argo_application} is waiting for a manual sync; run `argocd app sync {name}`"))
-            }
+        _ if !is_ours
+            && !check.release.changed.is_empty()
+            && let Some(resource) = drift::unapplied(check, object, application) =>
+        {
+            (Old, awaits_sync(check, object, application, &resource))
         }
         // If a failed version returns before Argo CD has seen its revert, the Application is in sync, and no sync begins (V95).
         "Failed" | "Error"
@@ -183,6 +183,23 @@ fn sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> Opti
         }
         _ => return None,
     })
+}
+
+/// Says why no sync has applied `resource`.
+fn awaits_sync(check: &ReleaseCheck<'_>, object: &Observed, application: &Body, resource: &str) -> String {
+    let argo_application = &object.name;
+    let sync = format!("`argocd app sync {}`", object.name.object);
+    // Argo CD does not begin a second sync of the same commit after a failed one.
+    let has_tried = object.synced_revision(check.target).is_some_and(|it| object.revision(check.target) == Some(it));
+    if !syncs_by_itself(application) {
+        format!("{argo_application} is waiting for a manual sync; run {sync}")
+    } else if has_tried && ["Failed", "Error"].contains(&phase(application)) {
+        format!("the last sync of {argo_application} has failed{}; run {sync}", failure(application))
+    } else if has_tried {
+        format!("the last sync of {argo_application} has not applied {resource}; run {sync}")
+    } else {
+        format!("{argo_application} has not begun to sync {resource}; a sync window may be closed")
+    }
 }
 
 /// Returns the cause of a failed sync. The operation's own message only says that a task has failed.
@@ -199,9 +216,9 @@ fn health(check: &ReleaseCheck<'_>, object: &Observed, application: &Body) -> (S
     let word = health_word(application);
     let status = if word.is_empty() { "not assessed" } else { word };
     let health_report = format!("{argo_application} is {status}{}", cause(&application.status["health"]));
-    let has_others = has_resource(application, "Rollout") || check.has_unread_pods(object, application);
+    let has_others = object.has_unseen_rollout() || check.has_unread_pods(object, application);
     let has_daemons = object.sight != Sight::Pods && has_resource(application, "DaemonSet");
-    let workloads_decide = !object.workloads.is_empty() && !has_daemons && !has_resource(application, "Rollout");
+    let workloads_decide = !object.workloads.is_empty() && !has_daemons && !object.has_unseen_rollout();
     let pods_decide = workloads_decide && object.sight == Sight::Pods && !has_others;
     let present = object.before().health;
     match word {

@@ -9,16 +9,20 @@
 //! | module | gives the rows about |
 //! |---|---|
 //! | `argocd`, `flux` | each applier's own sync and health |
+//! | `drift` | no rows, but whether a resource that is out of sync lacks the release |
 //! | `images` | which workloads have a component's version |
 //! | `learning` | which image belongs to a field that names none |
 //! | `statuses` | versions that only an applier's status shows |
 //! | `rendered` | those of them that an Application or a Kustomization renders, or only passes on |
 //! | `health` | no rows, but whether a version's own pods fail, or have never existed |
 //! | `crashes` | no rows, but what the watch of an active release asks |
+//! | `digests` | no rows, but the digest behind each tag |
 //! | `pods` | the rollouts and pods of the workloads, and whose fault a failure is |
 
 mod argocd;
 mod crashes;
+mod digests;
+mod drift;
 mod flux;
 mod health;
 mod images;
@@ -31,12 +35,14 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use digests::Digest;
 use images::Component;
 use jiff::Timestamp;
 use konfidence_types::git::GitTarget;
 
 use crate::exchange::Revisions;
 use crate::fields::{self, Values};
+use crate::observe::workloads::Progress;
 use crate::observe::{Kind, Neighbours, Observed, in_cluster};
 use crate::record::{Before, Phase, Release};
 
@@ -88,6 +94,10 @@ impl Row {
 
     fn workload(state: State, text: String) -> Self {
         Self { source: Source::Workload, ..Self::applier(state, text) }
+    }
+
+    pub(crate) fn unconfirmable(text: String) -> Self {
+        Self { is_unconfirmable: true, ..Self::applier(State::Unknown, text) }
     }
 
     fn about(self, component: &Component<'_>) -> Self {
@@ -149,6 +159,7 @@ impl<'a> ReleaseCheck<'a> {
             } else if component.is_changed && !self.has_run() {
                 rows.extend(statuses::lagging_helm_releases(self, component, &own));
             }
+            rows.extend(images::in_unknown_kind(self, component, &own));
             let is_seen = rows.iter().any(|row| row.state == State::Running);
             if is_seen || self.release.seen_in.contains_key(component.name) {
                 table.seen_in.insert(component.name.into(), seen_in);
@@ -185,6 +196,9 @@ impl<'a> ReleaseCheck<'a> {
             Kind::Kustomization => flux::kustomization(self, object, body),
             Kind::Deployment | Kind::StatefulSet => return None,
         };
+        // An applier that waits for an analysis is not late.
+        let is_analysing = object.workloads.iter().any(|it| matches!(it.progress, Progress::Analysing(_)));
+        let state = if is_analysing && state == State::Applied { State::Waiting } else { state };
         // An object that applies other apps too fails no release. It holds one unless a neighbour's workload explains it (V28).
         let state = match (object.neighbours, state) {
             (None, _) | (_, State::Running | State::Old) => state,
@@ -299,9 +313,11 @@ pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
         (Source::Applier, State::Old) | (_, State::Waiting | State::Unknown) => !has_run,
         _ => true,
     };
-    // An applier explains why a workload waits, and a pod explains why an applier fails.
-    let explains =
-        |row: &Row| (row.source == Source::Applier) == (row.state <= State::Old || row.state == State::Applied);
+    // An applier explains why a workload lacks the release, and a workload explains why an applier waits or fails.
+    let explains = |row: &Row| {
+        let is_appliers = matches!(row.state, State::Running | State::Unknown | State::Old | State::Applied);
+        (row.source == Source::Applier) == is_appliers
+    };
     let rank = |row: &Row| (if has_run && is_normal(row) { State::Waiting } else { row.state }, explains(row));
     let is_shown = |name: &&String| {
         release.seen_in.contains_key(*name) || rows.iter().any(|row| row.component.as_ref() == Some(name))

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use konfidence_types::Stage;
 use konfidence_types::extension::Extension;
+use konfidence_types::policy::Rollout;
 use kube::Resource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -79,9 +80,15 @@ pub struct Ledger {
     /// Whether the pull request of a revert waits for its merge (V82).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub proposes_revert: bool,
+    /// The open pull request that nothing holds, and that lacks only its merge (V124).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub awaited_merge: Option<AwaitedMerge>,
     /// The repository and the end of its token, once that is near (V83).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token_expiry: Option<(String, Timestamp)>,
+    /// The other cluster whose token ends first, and that end, once it is near (V118).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub grant_expiry: Option<(String, Timestamp)>,
     /// What marks the branches of the Stage's pull requests. It stays the same through a restore (V84).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
@@ -115,6 +122,9 @@ pub struct Entry {
     /// `None`: the commits could not be read, or git had it at the set-up.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub arrival: Option<Arrival>,
+    /// The commit that has brought it most recently. Unlike `arrival`, a rollback or a retry replaces this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_commit: Option<ReleaseCommit>,
     /// From its activation until git got the next vector.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active: Option<(Timestamp, Timestamp)>,
@@ -136,6 +146,9 @@ pub struct Entry {
     /// Why none of the observed objects can show whether it runs. Only an approval then lets it into the next stage (V79).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unconfirmable: Option<String>,
+    /// By component, the first digits of the digest that its pods have had, unless its version names one.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub digests: BTreeMap<String, String>,
     /// What [`Ledger::hotfixes`] was with it, for a rollback to it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub hotfixes: BTreeSet<String>,
@@ -150,6 +163,34 @@ pub struct Overtaken {
     /// If it is a rollback: the vector that it leaves.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left: Option<String>,
+}
+
+/// A pull request of ours that waits for its merge.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AwaitedMerge {
+    pub link: String,
+    pub vector: String,
+    /// Whether it is a revert or a rollback.
+    pub goes_back: bool,
+    /// From when it needs a person. With `autoMerge`, that is when the merge is overdue.
+    pub due: Timestamp,
+}
+
+/// How a release has reached the branch, for the history (V126).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ReleaseCommit {
+    /// The generation in which the Stage asked for the vector.
+    pub generation: i64,
+    /// Empty: the log has not shown the commit.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub id: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub pull_request: String,
+    /// The account on the git host.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub merged_by: String,
 }
 
 /// The merge of one of our pull requests whose status was closed.
@@ -234,6 +275,25 @@ impl Ledger {
         let differing = changes.iter().filter_map(|change| Some((&change.component, change.to.as_ref()?)));
         Some(if changes.is_empty() { own } else { differing.collect() }.to_string())
     }
+}
+
+/// Name of the annotation in which policy keeps the progress of a Stage's rollout.
+pub(crate) const ROLLOUT_PROGRESS: &str = "konfidence.cloud/rollout";
+
+/// Returns the names of the checks that the vector which `stage` asks for has yet to pass (V125).
+pub fn pending_checks(stage: &Stage) -> BTreeSet<String> {
+    #[derive(Serialize, Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Progress {
+        rollout: Rollout,
+        /// From 1. It is 0 during the deployment, and beyond the steps during the watch.
+        step: usize,
+        has_ended: bool,
+    }
+    let progress = stage.value(&Extension::<Progress>::new(ROLLOUT_PROGRESS));
+    let Some(Progress { rollout, step, has_ended: false }) = progress else { return BTreeSet::new() };
+    let of_steps = rollout.steps.into_iter().skip(step.saturating_sub(1)).flat_map(|step| step.checks);
+    of_steps.chain(rollout.watch.into_iter().flat_map(|watch| watch.checks)).collect()
 }
 
 /// Notes that the vector of a Stage has passed `checks`, if the Stage is released through git.
