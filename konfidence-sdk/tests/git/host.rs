@@ -29,6 +29,9 @@ pub(crate) struct State {
     /// While it has a list, pushes end there without an answer.
     pub(crate) held: Option<Vec<Commit>>,
     pub(crate) is_down: bool,
+    /// A hook rejects each commit whose message does not begin with this.
+    pub(crate) title_prefix: &'static str,
+    pub(crate) default_branch: Option<String>,
     /// Whether only the API for pull requests is down.
     pub(crate) has_rate_limit: bool,
     /// Each status that was shown, with its commit.
@@ -40,6 +43,8 @@ pub(crate) struct State {
     pub(crate) has_drafts: bool,
     pub(crate) token_expiry: Option<jiff::Timestamp>,
     pub(crate) cancellations: usize,
+    /// How often the head was asked for without sharing a recent fetch.
+    pub(crate) own_fetches: usize,
     pub(crate) comments: usize,
     /// The files that were read, and the token with which the head was last asked for.
     pub(crate) read: BTreeSet<String>,
@@ -94,7 +99,11 @@ impl Host {
 impl Git for Host {
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
         self.state().last_token.clone_from(&remote.credentials.password);
+        self.state().own_fetches += usize::from(max_age.is_zero());
         self.answer()?.head(remote, max_age).await
+    }
+    async fn default_branch(&self, _: &Remote, _: Duration) -> Option<String> {
+        self.state().default_branch.clone()
     }
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
         self.state().read.extend(paths.iter().cloned());
@@ -108,6 +117,9 @@ impl Git for Host {
     }
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
         self.state().last_message.clone_from(&commit.message);
+        if !commit.message.starts_with(self.state().title_prefix) {
+            return Err(GitError::Rejected("pre-receive hook declined".into()));
+        }
         if let Some(held) = &mut self.state().held {
             held.push(commit.clone());
             return Err(GitError::Unavailable("no answer".into()));
@@ -150,6 +162,9 @@ impl Git for Host {
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
         self.answer()?.close(remote, number).await
     }
+    async fn merged_by(&self, _: &Remote, _: &str) -> Result<Option<String>, GitError> {
+        Ok((!self.state().merged.is_empty()).then(|| "carla".into()))
+    }
     async fn token_expiry(&self, _: &Remote) -> Option<jiff::Timestamp> {
         self.state().token_expiry
     }
@@ -177,6 +192,9 @@ impl Git for Host {
             return Ok(MergeOutcome::Busy);
         }
         self.auto_merge(remote, request).await.map(|()| MergeOutcome::Merged)
+    }
+    async fn merge_obstacle(&self, _: &Remote, _: &PullRequest, _: RequiredChecks) -> Option<GitError> {
+        self.state().refuses_merges.then(|| GitError::Refused("a review is missing".into()))
     }
     async fn cancel_auto_merge(&self, _: &Remote, _: &PullRequest) -> Result<(), GitError> {
         self.state().cancellations += 1;

@@ -221,3 +221,58 @@ fn v17_a_release_that_has_failed_before_its_arrival_is_seen_is_reverted() {
         assert_eq!(world.tag(), "v1", "{settings}: {}", world.conditions());
     }
 }
+
+/// Returns what the Stage notes about the pull request that waits for a person.
+fn awaited_merge(world: &World) -> serde_json::Value {
+    let stage = world.get::<Stage>();
+    let ledger = stage["metadata"]["annotations"]["konfidence.cloud/versions"].as_str().unwrap();
+    serde_json::from_str::<serde_json::Value>(ledger).unwrap()["awaitedMerge"].take()
+}
+
+#[test]
+fn v124_a_merge_is_awaited_only_behind_open_gates() {
+    let world = World::new(&json!({"pullRequest": true}));
+    world.promote("v2");
+    let first = awaited_merge(&world);
+    assert_eq!((&first["link"], &first["goesBack"]), (&json!("https://git.example/deploy/pulls/1"), &json!(false)));
+    world.run(600);
+    assert_eq!(awaited_merge(&world), first, "another time would be another notice");
+    world.annotate("mark", Some(CLOSED));
+    assert!(awaited_merge(&world).is_null());
+    world.annotate("mark", None);
+    world.host.merge();
+    world.run(20);
+    assert!(awaited_merge(&world).is_null());
+    world.abort();
+    assert_eq!(awaited_merge(&world)["goesBack"], true);
+    _ = world.host.decline();
+    world.run(20);
+    assert!(awaited_merge(&world).is_null());
+}
+
+#[test]
+fn v124_an_automatic_merge_is_awaited_once_it_is_overdue() {
+    let due = awaited_merge(&awaiting_review())["due"].take();
+    assert!(due.as_str().unwrap().starts_with("2027-01-04T10:15:"), "{due}");
+}
+
+#[test]
+fn v129_an_unreadable_field_repeats_no_status() {
+    for is_withdrawn in [false, true] {
+        let world = World::new(&json!({"pullRequest": true}));
+        world.promote("v2");
+        world.host.git.commit("main", FILE, "other: v1");
+        if is_withdrawn {
+            world.abort();
+        }
+        let (controller, _) = world.controllers();
+        let mut runner = Runner::new(&controller, world.store.clone());
+        world.host.state().gates.clear();
+        for _ in 0..5 {
+            futures::executor::block_on(runner.run_until_idle()).unwrap();
+            world.clock.advance(jiff::SignedDuration::from_secs(30));
+        }
+        let shown: Vec<_> = world.host.state().gates.iter().map(|(_, is_open)| *is_open).collect();
+        assert_eq!(shown, [!is_withdrawn], "a new process posts it once");
+    }
+}

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{INTERVAL, confirmed, eligibility, forms, goal, release, suspects, writing};
 use crate::domain::Nudge;
-use crate::exchange::{Answer, Exchange, NextPush, Question};
+use crate::exchange::{Answer, Exchange, NextPush, Question, follows_head};
 use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::kinds::{Application, Body, HelmRelease};
@@ -59,7 +59,7 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
 /// Returns the latest answer to `question`, or why there is none. `None`: it has not been asked yet.
 pub(super) fn answer<'a>(view: &'a View, question: &Question) -> Option<Result<&'a Answer, &'a Fault>> {
     let (_, attempt) = view.exchange.as_ref().filter(|(last, _)| last.question == *question)?;
-    Some(attempt.latest()?.as_deref())
+    Some(attempt.latest()?.as_deref().map_err(|failed| &failed.fault))
 }
 
 /// Returns the commits at which the fields have to be read. In a busy repository, Argo CD may never report ours.
@@ -151,13 +151,22 @@ pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Times
     let may_read_more = recorded.own.is_cut && !recorded.own.is_deep;
     let same_branch = view.source.branches.iter().filter(|earlier| earlier.remote == question.remote);
     let is_going_back = question.pending.as_ref().is_some_and(|pending| pending.release.goes_back);
+    let is_running = |release: &Release| release.id == view.wanted.id && release.phase == Phase::Running;
+    let is_at_rest = question.pending.is_none() && view.record.committed.as_ref().is_some_and(is_running);
+    let follower = view.observed.iter().find(|object| !is_at_rest && follows_head(object, &view.target));
+    let others: Vec<_> = view.siblings.iter().map(|sibling| (&*sibling.name, sibling.target.as_ref())).collect();
     let exchange = Exchange {
+        own_keys: fields::OwnKeys::new(&view.landscape, &view.target, &others),
+        follower_of_head: follower.map(|application| application.name.to_string()),
         revisions,
         applied_paths: if history_since.is_some() { suspects::applied_paths(view) } else { BTreeSet::new() },
         history_since,
         baseline: question.pending.as_ref().map(|_| release::baseline(view, &view.record, now)),
-        // After a failure, it is not known which status the head of a pull request has.
         last: view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.clone().ok()),
+        last_proposal: view.exchange.as_ref().and_then(|(_, attempt)| match attempt.latest()? {
+            Ok(answer) => answer.proposal.clone(),
+            Err(failed) => failed.proposal.as_deref().cloned(),
+        }),
         known: view.record.committed.as_ref().map(|it| (it.commit.clone(), it.values.clone())),
         needed: if may_read_more { forms::of(view).needed_versions(view) } else { Vec::new() },
         older: view.versions_of_later_stages(),

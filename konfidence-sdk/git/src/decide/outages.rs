@@ -14,7 +14,8 @@ use crate::{Action, GitError, GitReleases};
 
 /// Returns the outage that follows from the `stored` one and from the last exchange.
 pub(super) fn updated(view: &View, stored: Option<Outage>, now: Timestamp) -> Option<Outage> {
-    let error = match view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()) {
+    let latest = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest());
+    let error = match latest.map(|result| result.as_ref().map_err(|failed| &failed.fault)) {
         None | Some(Err(Fault::Interrupted)) => return stored,
         Some(Err(Fault::Git(error))) => Some(error),
         // Git has answered, with files that cannot be used.

@@ -11,9 +11,11 @@ use kube::ResourceExt;
 
 use super::goal::{self, Goal};
 use super::{Obstacle, arrival, eligibility, forms, guards, hotfixes, message, own_changes, release, vectors};
+use crate::GitError;
 use crate::PullRequestState::{Closed, Conflicting, Merged};
 use crate::branches::{self, Purpose};
 use crate::exchange::{Answer, Proposal, is_open};
+use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::load::View;
 use crate::record::{Aborted, Baseline, Edit, Event, Pending, Phase, Record, Release};
@@ -177,6 +179,10 @@ fn settle(
     if let Some(answer) = answer {
         note_answer(view, &mut pending, answer, now);
     }
+    // The rejection may be about the message, which the team then corrects in the target (V116).
+    if standing == Standing::Wanted && pending.number.is_none() && was_rejected(view) {
+        pending.message = message::of(view, record, &pending.release);
+    }
     let Some(event) = event(view, &pending.release, standing, answer) else {
         let obstacle = answer.and_then(|answer| answer.proposal.as_ref()).map(|it| waiting(view, record, &pending, it));
         let fault = answer.and_then(|answer| answer.host_fault.as_ref());
@@ -199,6 +205,15 @@ fn settle(
         None => record.pending = Some(Pending { release, ..pending }),
     }
     None
+}
+
+/// Returns whether the host has rejected the last commit, for the branch or for a pull request.
+fn was_rejected(view: &View) -> bool {
+    match view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()) {
+        Some(Ok(answer)) => matches!(answer.host_fault, Some(GitError::Rejected(_))),
+        Some(Err(failed)) => matches!(failed.fault, Fault::Git(GitError::Rejected(_))),
+        None => false,
+    }
 }
 
 fn note_answer(view: &View, pending: &mut Pending, answer: &Answer, now: Timestamp) {
@@ -250,7 +265,8 @@ pub(super) fn commit(view: &View, record: &mut Record, release: Release, answer:
         failed.own = None;
     } else {
         let commit = agree(view, &answer.values, &release.values).then(|| answer.head.clone());
-        record.committed = Some(Release { commit, arrival: arrival::of(view, answer), ..release });
+        let brought_by = arrival::release_commit(view, &release, answer);
+        record.committed = Some(Release { commit, arrival: arrival::of(view, answer), brought_by, ..release });
         record.edit = None;
     }
     record.held = None;

@@ -1,5 +1,6 @@
 //! The requests to the repository that a record calls for. They run in the background, and are safe to repeat.
 
+mod default_branch;
 pub(crate) mod description;
 mod history;
 mod inputs;
@@ -14,9 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use default_branch::follows_head;
 pub(crate) use history::{Branch, Readings};
 pub(crate) use inputs::is_read;
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::retried::Interrupted;
 use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::release::eligibility::{Candidate, Histories};
 use konfidence_types::git::GitTarget;
@@ -26,11 +29,11 @@ pub(crate) use turns::Turns;
 
 use crate::configuration::Sides;
 use crate::fault::Fault;
-use crate::fields::{self, Values};
+use crate::fields::{self, OwnKeys, Values};
 use crate::record::{Baseline, Leftover, Pending, Phase};
 use crate::{Commit, Files, Git, GitError, LoggedCommit, Remote};
 
-const AUTHOR: &str = "Konfidence <noreply@konfidence.cloud>";
+pub(crate) const AUTHOR: &str = "Konfidence <noreply@konfidence.cloud>";
 
 /// The values at the commits that appliers report. `None`: the repository has no such commit, so its applier reads another one.
 pub(crate) type Revisions = BTreeMap<String, Option<Values>>;
@@ -85,10 +88,16 @@ pub struct Exchange {
     pub(crate) sides: Option<Arc<Sides>>,
     /// The answer of the last run, from which this one takes what cannot have changed.
     pub(crate) last: Option<Arc<Answer>>,
+    /// What the last run has learnt about the pull request, even if that run has failed afterwards.
+    pub(crate) last_proposal: Option<Proposal>,
     /// Whether the head is read for the next push. A repeated question only waits for an obstacle to end.
     pub(crate) joins_round: bool,
     /// The files of the earlier stages, whose versions have allowed the pending commit.
     pub(crate) depends_on: Vec<String>,
+    /// Which keys of its files a commit may change through YAML aliases.
+    pub(crate) own_keys: OwnKeys,
+    /// While a release is under way: an Application that reads the stage's files at `HEAD`.
+    pub(crate) follower_of_head: Option<String>,
     /// What marks the branches of the Stage's pull requests.
     pub(crate) identity: String,
     /// Zero for a new question. A repetition may use the head that another stage has fetched.
@@ -136,22 +145,52 @@ impl Answer {
     }
 }
 
+/// A run that has failed.
+#[derive(Clone, Debug)]
+pub(crate) struct FailedRun {
+    pub(crate) fault: Fault,
+    /// What is known about the pull request. Without it, each retry would post the same status again (V129).
+    pub(crate) proposal: Option<Box<Proposal>>,
+}
+
+impl Interrupted for FailedRun {
+    fn interrupted() -> Self {
+        Self { fault: Fault::Interrupted, proposal: None }
+    }
+}
+
 impl Exchange {
-    /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
     pub(crate) async fn run(
         self,
         git: Arc<dyn Git>,
         turns: Arc<Turns>,
         lists: Arc<leftovers::Lists>,
-    ) -> Result<Arc<Answer>, Fault> {
-        let git = &*git;
-        let Question { remote, target, pending, .. } = &self.question;
+    ) -> Result<Arc<Answer>, FailedRun> {
         let mut answer = Answer::default();
+        match self.act_and_read(&*git, &turns, &lists, &mut answer).await {
+            Ok(()) => Ok(Arc::new(answer)),
+            Err(fault) => {
+                let known = if answer.host_fault.is_none() { self.last_proposal } else { None };
+                Err(FailedRun { fault, proposal: answer.proposal.or(known).map(Box::new) })
+            }
+        }
+    }
+
+    /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
+    async fn act_and_read(
+        &self,
+        git: &dyn Git,
+        turns: &Turns,
+        lists: &leftovers::Lists,
+        answer: &mut Answer,
+    ) -> Result<(), Fault> {
+        self.require_default_branch(git).await?;
+        let Question { remote, target, pending, .. } = &self.question;
         let mut pushed = None;
         answer.proposal = self.resting_proposal().cloned();
         let acting = pending.as_ref().filter(|_| answer.proposal.is_none());
         if let Some(pending) = acting {
-            match self.act(git, &turns, pending).await {
+            match self.act(git, turns, pending).await {
                 Ok(acted) => (pushed, answer.proposal) = acted,
                 Err(why) if matches!(pending.release.phase, Phase::Pushing | Phase::Fencing) => return Err(why.into()),
                 Err(why) => answer.host_fault = Some(why),
@@ -160,6 +199,8 @@ impl Exchange {
         let max_age = match acting.map(|pending| &pending.release.phase) {
             // The push has lost its race, and so has just shown the head.
             Some(Phase::Pushing) => Duration::from_secs(5),
+            // Each fetch counts against the host's rate limit, so the pull requests that wait share one (V120).
+            Some(Phase::Proposing) if answer.proposal.as_ref().is_none_or(Proposal::is_waiting) => self.max_age,
             Some(_) => Duration::ZERO,
             None => self.max_age,
         };
@@ -169,7 +210,7 @@ impl Exchange {
             (None, Some(next)) => git.head_for_push(remote, max_age, next.goes_back).await?,
             (None, None) => git.head(remote, max_age).await?,
         };
-        (answer.values, answer.has_updater) = fields::read_target(target, &self.files(git, &answer.head).await?)?;
+        (answer.values, answer.has_updater) = self.writable_values(git, &answer.head).await?;
         match self.last.as_ref().filter(|last| last.values == answer.values) {
             Some(last) => {
                 // It is large, so it is kept only until the record has these values.
@@ -177,7 +218,7 @@ impl Exchange {
                 answer.origin = last.origin.as_ref().filter(|_| !is_recorded).cloned();
                 answer.repetitions = if self.max_age.is_zero() { 0 } else { last.repetitions.saturating_add(1) };
             }
-            None if pushed.is_none() => answer.origin = self.origin(git, &answer).await,
+            None if pushed.is_none() => answer.origin = self.origin(git, answer).await,
             None => {}
         }
         if let Some(pending) = pending {
@@ -188,7 +229,7 @@ impl Exchange {
                 !has_arrived && may_have_arrived && self.has_passed_through(git, pending, &answer.head).await;
         }
         answer.readings = self.read_histories(git, &answer.head).await;
-        self.describe(git, &mut answer).await;
+        self.describe(git, answer).await;
         if let Some(origin) = answer.origin.as_mut().filter(|origin| origin.merged_by.is_none()) {
             origin.merged_by = self.merged_by(git, &answer.readings).await;
         }
@@ -209,9 +250,9 @@ impl Exchange {
                 ),
             };
         }
-        answer.leftovers = self.sweep(git, &lists, &answer).await.map(|kept| (self.question.serial, kept));
+        answer.leftovers = self.sweep(git, lists, answer).await.map(|kept| (self.question.serial, kept));
         answer.token_expiry = git.token_expiry(remote).await;
-        Ok(Arc::new(answer))
+        Ok(())
     }
 
     async fn files(&self, git: &dyn Git, commit: &str) -> Result<Files, GitError> {
@@ -220,6 +261,15 @@ impl Exchange {
 
     async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, Fault> {
         Ok(fields::read_target(&self.question.target, &self.files(git, commit).await?)?.0)
+    }
+
+    /// Returns the values at a commit that may become the parent of ours, and whether one is marked for another updater.
+    async fn writable_values(&self, git: &dyn Git, commit: &str) -> Result<(Values, bool), Fault> {
+        let target = &self.question.target;
+        let files = self.files(git, commit).await?;
+        let read = fields::read_target(target, &files)?;
+        self.own_keys.check(&target.fields, &files)?;
+        Ok(read)
     }
 
     /// Returns the commit that it has pushed to the branch, or the pull request.

@@ -107,6 +107,8 @@ mod tests {
         let target = serde_json::from_value(target).unwrap();
         let mut exchange = Exchange {
             identity: String::new(),
+            own_keys: crate::fields::OwnKeys::default(),
+            follower_of_head: None,
             question: Question {
                 remote,
                 target,
@@ -133,6 +135,7 @@ mod tests {
             depends_on: Vec::new(),
             sides: None,
             last: None,
+            last_proposal: None,
             max_age: Duration::ZERO,
             now: jiff::Timestamp::UNIX_EPOCH,
         };

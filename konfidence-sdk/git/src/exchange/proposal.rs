@@ -11,6 +11,7 @@ use crate::{GatesStatus, Git, GitError, PullRequest, PullRequestState, fields};
 
 /// A pull request, and what is known about its head.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Proposal {
     pub(crate) request: PullRequest,
     /// Whether the host no longer has it. Its state is then `Closed`.
@@ -21,6 +22,8 @@ pub(crate) struct Proposal {
     pub(super) content: Option<Content>,
     /// The status that its head is known to have.
     pub(crate) shown: Option<GatesStatus>,
+    /// Whether its head is known to have the status of a withdrawn pull request.
+    is_withdrawn: bool,
     /// The list of configuration that its description is known to have.
     pub(super) described: Option<String>,
     /// Whether the host can lose that status while the head stays.
@@ -31,6 +34,8 @@ pub(crate) struct Proposal {
     pub(crate) retry_at: Option<Timestamp>,
     /// In how many runs in a row the host has been busy with other merges.
     pub(super) busy_runs: u32,
+    /// What has become of its merge in this run. `None`: none was asked for, or the host is not ready yet.
+    pub(super) merge: Option<Merge>,
     /// Why the host has not taken a closed status, so that it may still allow the merge.
     pub(crate) status_fault: Option<GitError>,
     /// What a person should know while it waits.
@@ -48,6 +53,13 @@ pub(super) enum Content {
     OtherVersions,
 }
 
+/// The host's answer about a merge, where that is final.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Merge {
+    Done,
+    Refused,
+}
+
 /// After so many polls without a change, the host is asked about an app's pull request only in one of as many.
 const RESTING: u32 = 15;
 
@@ -61,6 +73,11 @@ impl Proposal {
         self.content.map_or(has_moved, |content| content != Content::Release)
     }
 
+    /// Returns whether the run has found and left it open, so that it says nothing new about the branch.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.request.state == PullRequestState::Open && self.pushed.is_none() && self.merge != Some(Merge::Done)
+    }
+
     pub(crate) fn new(request: PullRequest) -> Self {
         let (is_deleted, pushed, content, shown, may_lose_status, has_turn, remark) = Default::default();
         let (described, retry_at, busy_runs, status_fault) = Default::default();
@@ -70,11 +87,13 @@ impl Proposal {
             pushed,
             content,
             shown,
+            is_withdrawn: false,
             described,
             may_lose_status,
             has_turn,
             retry_at,
             busy_runs,
+            merge: None,
             status_fault,
             remark,
         }
@@ -119,23 +138,26 @@ impl Exchange {
 
     /// Returns `request` with what the last run has learnt about the same head.
     fn recalled(&self, request: PullRequest) -> Proposal {
-        let last = self.last.as_ref().and_then(|last| last.proposal.as_ref());
+        let last = self.last_proposal.as_ref();
         let known = last.filter(|last| last.request.number == request.number && last.request.head == request.head);
         let (content, shown) = known.map(|last| (last.content, last.shown.clone())).unwrap_or_default();
         let described = known.and_then(|last| last.described.clone());
         let busy_runs = known.map_or(0, |last| last.busy_runs);
-        Proposal { content, shown, described, busy_runs, ..Proposal::new(request) }
+        let is_withdrawn = known.is_some_and(|last| last.is_withdrawn);
+        Proposal { content, shown, is_withdrawn, described, busy_runs, ..Proposal::new(request) }
     }
 
     /// Closes the pull request, if there is one.
     pub(super) async fn withdraw(&self, git: &dyn Git, pending: &Pending) -> Result<Option<Proposal>, GitError> {
         let remote = &self.question.remote;
         let request = git.pull_request(remote, &pending.branch, pending.number).await?;
-        let proposal = request.map(|request| self.recalled(request));
+        let mut proposal = request.map(|request| self.recalled(request));
         // A person could reopen it, and would find the status that it had last.
-        if let Some(unmerged) = proposal.as_ref().filter(|it| it.request.state != PullRequestState::Merged) {
+        if let Some(unmerged) = proposal.as_mut().filter(|it| it.request.state != PullRequestState::Merged)
+            && !unmerged.is_withdrawn
+        {
             let status = GatesStatus::closed("Konfidence has withdrawn this pull request");
-            _ = git.show_status(remote, &unmerged.request, &status).await;
+            unmerged.is_withdrawn = git.show_status(remote, &unmerged.request, &status).await.is_ok();
         }
         if let Some(open) = proposal.as_ref().filter(|proposal| is_open(&proposal.request)) {
             git.close(remote, open.request.number).await?;

@@ -27,7 +27,7 @@ use konfidence_types::{Stage, VectorPromotion, VectorTemplate, annotation};
 use kube::ResourceExt;
 
 use self::forms::{Clusters, Form};
-use crate::exchange::{Answer, Exchange};
+use crate::exchange::{Answer, Exchange, FailedRun};
 use crate::fault::Fault;
 use crate::grants::Grants;
 use crate::observe::read::Observer;
@@ -99,7 +99,7 @@ pub(crate) struct View {
     pub(crate) template: Option<Arc<Strict<VectorTemplate>>>,
     /// The vector that the source of that promotion has now.
     pub(crate) source_vector: Option<String>,
-    pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, Fault>)>,
+    pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, FailedRun>)>,
     pub(crate) reading: Option<(ReadVector, JobAttempt<Contents, Fault>)>,
 }
 
@@ -277,7 +277,7 @@ async fn failing_apps(
     Ok(others.filter_map(|stage| Some((stage.name_any(), since(stage)?))).collect())
 }
 
-fn is_about_to_push(record: &Record, last: Option<&(Exchange, JobAttempt<Arc<Answer>, Fault>)>) -> bool {
+fn is_about_to_push(record: &Record, last: Option<&(Exchange, JobAttempt<Arc<Answer>, FailedRun>)>) -> bool {
     let is_under_way = last.is_some_and(|(exchange, attempt)| {
         let is_pushed = matches!(&attempt.result, Some(Ok(answer)) if answer.is_pushed);
         attempt.is_running() || (exchange.question.pending == record.pending && is_pushed)
