@@ -47,10 +47,13 @@ impl LeftOut {
     }
 }
 
-/// Returns whether two versions agree in the parts that both have.
+/// Returns whether two versions agree in the parts that both have. Helm stores the `+` of a version as `_` in a tag.
 pub fn is_same_version(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|version| version.split_once('@').unwrap_or((version, "")));
-    let agree = |one: &str, other: &str| one == other || one.is_empty() || other.is_empty();
+    let as_in_tag = |byte| if byte == b'+' { b'_' } else { byte };
+    let agree = |one: &str, other: &str| {
+        one.is_empty() || other.is_empty() || one.bytes().map(as_in_tag).eq(other.bytes().map(as_in_tag))
+    };
     agree(one.0, other.0) && agree(one.1, other.1)
 }
 

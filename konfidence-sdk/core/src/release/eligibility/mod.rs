@@ -14,6 +14,7 @@
 
 mod candidate;
 pub mod consent;
+mod dates;
 mod history;
 mod soundness;
 pub mod tags;
