@@ -119,7 +119,7 @@ impl Checkout {
                 && !is_wanted(name)
             {
                 tree.files.entry(format!("{chart}/charts")).or_default().extend([vendored, "\n"]);
-            } else if is_wanted(name) || name.ends_with("Chart.lock") {
+            } else if is_wanted(name) || name.ends_with("Chart.lock") || name.ends_with("requirements.lock") {
                 match read(&self.root.join(name)) {
                     Ok(text) => tree.files.insert(name.into(), text),
                     Err(why) => tree.unreadable.insert(
@@ -140,7 +140,8 @@ fn read(file: &Path) -> std::io::Result<String> {
     std::fs::read_to_string(file)
 }
 
-/// Returns whether a file's name allows it to be YAML, or a template of that.
+/// Returns whether a file's name allows it to be YAML, or something from which YAML is generated.
 pub(crate) fn may_be_yaml(name: &str) -> bool {
-    Path::new(name).extension().is_none_or(|end| ["yaml", "yml", "gotmpl"].iter().any(|known| end == *known))
+    let endings = ["yaml", "yml", "gotmpl", "tpl", "tmpl", "j2", "jsonnet", "libsonnet", "cue"];
+    Path::new(name).extension().is_none_or(|end| endings.iter().any(|known| end == *known))
 }

@@ -17,6 +17,8 @@ pub struct Node {
     pub span: Range<usize>,
     /// What it holds.
     pub content: Content,
+    /// The number of its anchor or, for an alias, of the anchor that it refers to. Zero: it has none.
+    pub anchor: usize,
 }
 
 /// What a [`Node`] holds.
@@ -42,7 +44,14 @@ pub fn parse(text: &str) -> Result<Vec<Node>, usize> {
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| error.marker().line())?;
         let line = span.start.line();
-        let node = |content| Node { line, span: span.byte_range().unwrap_or_default(), content };
+        let anchor = match event {
+            Event::Scalar { anchor_id, .. }
+            | Event::Alias { anchor_id, .. }
+            | Event::SequenceStart { anchor_id, .. }
+            | Event::MappingStart { anchor_id, .. } => anchor_id,
+            _ => 0,
+        };
+        let node = |content| Node { line, span: span.byte_range().unwrap_or_default(), content, anchor };
         let complete = match event {
             Event::Scalar { value: text, style, .. } => node(Content::Scalar(text.into_owned(), style)),
             Event::Alias { .. } | Event::UnresolvedAlias { .. } => node(Content::Alias),

@@ -9,11 +9,6 @@ use crate::observe::Name;
 use crate::observe::apps::Kubeconfigs;
 use crate::{Credentials, Remote, fields, glob};
 
-/// Returns whether it is time to warn of a token with this `end` (V83).
-pub(crate) fn expires_soon(end: jiff::Timestamp, now: jiff::Timestamp) -> bool {
-    end.duration_since(now) <= jiff::SignedDuration::from_hours(14 * 24)
-}
-
 /// Returns the name of a repository as `HOST/PATH`, which is the same for all spellings of its URL.
 pub(crate) fn repository_of(url: &str) -> String {
     let (host, path) = identity(url);
@@ -141,9 +136,13 @@ pub(crate) fn may_read_pods(access: &GitAccess, namespace: &str) -> bool {
     may_observe(access, &pods_of(namespace))
 }
 
+pub(crate) fn is_same_branch(one: &GitTarget, other: &GitTarget) -> bool {
+    identity(&one.url) == identity(&other.url) && one.branch == other.branch
+}
+
 /// Returns a field of `target` whose value `other` has too (V5).
 pub(crate) fn shared_field<'a>(target: &'a GitTarget, other: &GitTarget) -> Option<&'a GitField> {
-    let is_same_branch = identity(&target.url) == identity(&other.url) && target.branch == other.branch;
+    let is_same_branch = is_same_branch(target, other);
     target
         .fields
         .iter()

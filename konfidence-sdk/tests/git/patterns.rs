@@ -87,6 +87,26 @@ fn v27_init_finds_the_usual_layouts_in_both_forms() {
 }
 
 #[test]
+fn v112_v113_the_set_up_sees_aliases_and_digests() {
+    let file = |paths: &str| {
+        let fields = paths.split(' ').map(|path| format!("{{file: 'a/{{app}}', path: '{{stage}}.{path}'}}"));
+        let fields = fields.collect::<Vec<_>>().join(", ");
+        format!(
+            "{{project: shop, git: {{url: '{URL}'}}, stages: [dev, prod], apps: [{{fields: [{fields}], argocd: cd/a}}]}}"
+        )
+    };
+    let pinned = format!("{{dev: {{tag: v2, sha: {0}}}, prod: {{tag: v1, sha: {0}}}}}", "a1".repeat(32));
+    for (paths, text, expected) in [
+        ("tag", "{dev: &dev {tag: v1}, prod: {<<: *dev}}", "`prod.tag` gets this version too"),
+        ("tag", &pinned, "also pinned by a digest"),
+        ("tag sha", &pinned, "web v2@sha256:a1a1"),
+    ] {
+        let found = expand(&file(paths), tree(&[("a/web", text)]));
+        assert!(found.contains(expected), "{found}");
+    }
+}
+
+#[test]
 fn v26_v27_v28_each_mistake_gets_its_cause() {
     let file = |more: &str| {
         format!(

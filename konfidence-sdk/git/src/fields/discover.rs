@@ -3,8 +3,12 @@
 use konfidence_sdk_base::located::{Content, Node, ScalarStyle};
 use konfidence_types::git::GitField;
 
-use super::parsed;
+use super::locate::selected;
 use super::path::join;
+use super::{digests, is_marked_place, marks, parsed};
+
+/// The usual keys of an image's tag.
+const TAGS: [&str; 4] = ["tag", "newTag", "imageTag", "image_tag"];
 
 /// The keys that tell the elements of a list apart.
 const SELECTORS: [&str; 5] = ["name", "chart", "path", "repoURL", "ref"];
@@ -12,6 +16,26 @@ const SELECTORS: [&str; 5] = ["name", "chart", "path", "repoURL", "ref"];
 /// Returns the key and the value by which an element of a list is found.
 pub(crate) fn selector(element: &Node) -> Option<(&str, &str)> {
     SELECTORS.iter().find_map(|key| Some((*key, element.get(key)?.text()?)))
+}
+
+/// The keys that tell the inline patches of Kustomize apart. The last is for `patchesStrategicMerge`.
+const PATCH_SELECTORS: [&str; 5] =
+    ["target.name", "patch.metadata.name", "target.labelSelector", "target.kind", "metadata.name"];
+
+/// Returns the path of an element of the list at `path`, if the element can be found again.
+pub(super) fn element_path(path: &str, element: &Node) -> Option<String> {
+    if let Some((key, value)) = selector(element) {
+        return Some(format!("{path}[{key}={value}]"));
+    }
+    if path.ends_with("postRenderers") {
+        return Some(path.into());
+    }
+    if element.get("patch").is_none() && !path.ends_with("patchesStrategicMerge") {
+        return None;
+    }
+    let found =
+        PATCH_SELECTORS.iter().find_map(|key| Some((key, selected(element, key).filter(|it| !it.contains(']'))?)));
+    Some(found.map_or(path.into(), |(key, value)| format!("{path}[{key}={value}]")))
 }
 
 fn beside<'a>(map: &'a Node, key: &str) -> Option<&'a str> {
@@ -49,18 +73,27 @@ pub(crate) fn repository_of(base: &str) -> &str {
     path.split(['/', ':']).take(3).last().unwrap_or_default().trim_end_matches(".git")
 }
 
-/// Returns a field for each line that ends with `# konfidence: COMPONENT`.
-pub(super) fn marked_lines(file: &str, text: &str) -> Vec<GitField> {
-    if !text.contains("# konfidence: ") {
-        return Vec::new();
-    }
-    let fields = text.lines().filter_map(|line| line.rsplit_once("# konfidence: ")).map(|(_, component)| {
+/// Returns a field for each line that ends with `# konfidence: COMPONENT`, and the word that has its version.
+pub(super) fn marked_lines<'a>(file: &str, text: &'a str) -> Vec<(GitField, &'a str)> {
+    let named = marks::all(text).into_iter().filter(|mark| mark.component == plain_name(mark.component));
+    let fields = named.map(|mark| {
+        let span = mark.words.last().cloned().unwrap_or_default();
+        let word = &text[span.clone()];
+        let version = marks::split(word).1;
+        let form = if marks::is_digest(text, span.start) { digest_form(version) } else { form_of(version) };
         let mut field = GitField::default();
-        field.component = component.trim().into();
+        field.component = mark.component.into();
         field.file = file.into();
-        field
+        field.value = (form != "{tag}").then(|| form.into());
+        field.image = marks::image(word).map(str::to_owned);
+        (field, word)
     });
-    fields.filter(|field| field.component == plain_name(&field.component)).collect()
+    fields.collect()
+}
+
+/// Returns the form of a value that is known to be a digest.
+pub(super) fn digest_form(digest: &str) -> &'static str {
+    if digests::is_bare(digest) { "{sha256}" } else { "{digest}" }
 }
 
 /// Returns why nothing is found in a file that may well have a version.
@@ -87,9 +120,10 @@ pub(crate) struct Scalar {
 
 /// Returns the likely fields of one file, and all values that were considered.
 pub(crate) fn discover_all(stage: &str, file: &str, text: &str) -> (Vec<GitField>, Vec<Scalar>) {
-    let Ok(documents) = parsed::documents(text) else {
-        return (marked_lines(file, text), Vec::new());
-    };
+    let mut marked: Vec<_> = marked_lines(file, text).into_iter().map(|(field, _)| field).collect();
+    // Jsonnet and templates may parse as YAML by chance, and no longer after the next edit.
+    let is_yaml = marked.is_empty() || [".yaml", ".yml"].iter().any(|ending| file.ends_with(ending));
+    let Some(documents) = parsed::documents(text).ok().filter(|_| is_yaml) else { return (marked, Vec::new()) };
     let mut search = Search { file, document: None, found: Vec::new(), scalars: Vec::new() };
     for document in documents.iter() {
         let title =
@@ -113,6 +147,8 @@ pub(crate) fn discover_all(stage: &str, file: &str, text: &str) -> (Vec<GitField
             field.image = url.map(str::to_owned);
         }
     }
+    marked.retain(|mark| !search.found.iter().any(|field| is_marked_place(mark, field, text)));
+    search.found.extend(marked);
     (search.found, search.scalars)
 }
 
@@ -150,7 +186,8 @@ impl Search<'_> {
             parsed::documents(text).unwrap_or_default().iter().for_each(|inner| self.walk(inner, path, owner));
         }
         for element in node.items() {
-            if let Some((base, revision)) = element.text().and_then(|text| text.split_once("?ref=")) {
+            let line = element.text().filter(|text| !text.contains('\n'));
+            if let Some((base, revision)) = line.and_then(|text| text.split_once("?ref=")) {
                 self.scalars.push(Scalar { path: path.into(), key: "ref".into(), value: revision.into() });
                 self.add(
                     path.into(),
@@ -158,8 +195,8 @@ impl Search<'_> {
                     None,
                     &format!("{base}?ref={{version}}"),
                 );
-            } else if let Some((key, value)) = selector(element) {
-                self.walk(element, &format!("{path}[{key}={value}]"), owner);
+            } else if let Some(path) = element_path(path, element) {
+                self.walk(element, &path, owner);
             }
         }
         for [key, value] in node.entries() {
@@ -185,16 +222,21 @@ impl Search<'_> {
     /// Adds an entry of `map` if it looks like a version.
     fn judge(&mut self, map: &Node, path: String, owner: &str, (key, value): (&str, &str)) {
         let has_registry = value.split_once('/').is_some_and(|(host, _)| host.contains('.') && !host.starts_with('.'));
+        let is_beside_tag = |tag: &&str| map.get(tag).is_some() && digests::belongs_to(key, tag);
+        let is_digest_of_tag = digests::is_digest(key, value) && TAGS.iter().any(is_beside_tag);
+        // An operation of a JSON patch has its key in its path.
+        let is_image = key == "image" || (key == "value" && path.ends_with("/image].value"));
         match key {
             "version" | "targetRevision" if let Some(chart) = chart_in(map) => {
                 self.add(path, chart, oci_chart_in(map).as_deref(), "{version}");
             }
             "version" if path == "spec.chart.spec.version" => self.add(path, owner, None, "{version}"),
-            "tag" | "newTag" | "imageTag" | "image_tag" | "digest" => {
+            _ if TAGS.contains(&key) || key == "digest" || is_digest_of_tag => {
                 let image = image_in(map);
-                self.add(path, image.as_deref().unwrap_or(owner), image.as_deref(), form_of(value));
+                let form = if digests::is_digest(key, value) { digest_form(value) } else { form_of(value) };
+                self.add(path, image.as_deref().unwrap_or(owner), image.as_deref(), form);
             }
-            _ if key == "image" || (has_registry && (key.ends_with("Image") || path.ends_with("from.name"))) => {
+            _ if is_image || (has_registry && (key.ends_with("Image") || path.ends_with("from.name"))) => {
                 let name = value.rfind('/').unwrap_or(0);
                 if let Some(end) = value[name..].find([':', '@']).map(|end| name + end) {
                     self.add(

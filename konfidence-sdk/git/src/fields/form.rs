@@ -11,10 +11,11 @@ use crate::fault::Fault;
 use crate::versions::Version;
 
 /// Each placeholder as `regex::escape` leaves it, and the values that it stands for. None of them can leave a YAML scalar.
-const PLACEHOLDERS: [(&str, &str); 3] = [
+const PLACEHOLDERS: [(&str, &str); 4] = [
     (r"\{tag\}", "(?<tag>[A-Za-z0-9_][A-Za-z0-9_.-]*)"),
     (r"\{version\}", "(?<tag>[A-Za-z0-9][A-Za-z0-9_.+-]*)"),
-    (r"\{digest\}", "(?<digest>sha256:[0-9a-f]+)"),
+    (r"\{digest\}", "sha256:(?<digest>[0-9a-f]+)"),
+    (r"\{sha256\}", "(?<digest>[0-9a-f]{64})"),
 ];
 
 pub(crate) struct Form<'a> {
@@ -27,7 +28,7 @@ pub(crate) struct Form<'a> {
 
 /// Returns the text before the first placeholder.
 pub(crate) fn prefix(form: &str) -> &str {
-    &form[..["{tag}", "{version}", "{digest}"].iter().filter_map(|name| form.find(name)).min().unwrap_or(0)]
+    &form[..["{tag}", "{version}", "{digest}", "{sha256}"].iter().filter_map(|name| form.find(name)).min().unwrap_or(0)]
 }
 
 /// Returns a compiled pattern. Without their prefixes, thousands of fields have only a few.
@@ -62,9 +63,15 @@ pub(crate) fn is_chart(field: &GitField) -> bool {
     text(field).contains("{version}") || is_listed_chart(field) || is_source || path.ends_with(".targetRevision")
 }
 
+/// Returns whether a field holds a digest and nothing else.
+pub(super) fn is_only_digest(field: &GitField) -> bool {
+    ["{digest}", "{sha256}"].contains(&text(field))
+}
+
 /// Returns whether a field holds the digest of `component`.
 pub(crate) fn is_pinned(fields: &[GitField], component: &str) -> bool {
-    fields.iter().any(|field| field.component == component && text(field).contains("{digest}"))
+    let has_digest = |field| text(field).contains("{digest}") || text(field).contains("{sha256}");
+    fields.iter().any(|field| field.component == component && has_digest(field))
 }
 
 impl<'a> Form<'a> {
@@ -79,7 +86,7 @@ impl<'a> Form<'a> {
         let mistake = || {
             Fault::Target(format!(
                 "a field in the file {} has the invalid `value` {form:?}; \
-                 it must contain {{tag}}, {{digest}} or {{version}}, and each of them at most once",
+                 it must contain {{tag}}, {{digest}}, {{sha256}} or {{version}}, and each of them at most once",
                 field.file
             ))
         };
@@ -101,7 +108,8 @@ impl<'a> Form<'a> {
     pub(crate) fn version(&self, value: &str) -> Version {
         let part =
             |name| Some(self.pattern.captures(value.strip_prefix(self.prefix)?)?.name(name)?.as_str().to_owned());
-        Version { tag: part("tag").unwrap_or_default(), digest: part("digest").unwrap_or_default() }
+        let digest = part("digest").map(|hex| format!("sha256:{hex}"));
+        Version { tag: part("tag").unwrap_or_default(), digest: digest.unwrap_or_default() }
     }
 
     pub(super) fn render(&self, version: &Version) -> Result<String, Fault> {
@@ -109,8 +117,9 @@ impl<'a> Form<'a> {
         // Helm stores the plus of a version as an underscore in a tag.
         let value = form
             .replace("{digest}", &version.digest)
+            .replace("{sha256}", version.digest.trim_start_matches("sha256:"))
             .replace("{version}", &version.tag.replace('_', if is_git_ref(self.field) { "_" } else { "+" }))
-            .replace("{tag}", &version.tag);
+            .replace("{tag}", &version.tag.replace('+', "_"));
         if self.find(&value) != Some(0..value.len()) {
             let GitField { component, file, .. } = self.field;
             return Err(Fault::Versions(format!(

@@ -6,8 +6,8 @@ use konfidence_sdk_base::located::{self, Content, Node, ScalarStyle};
 use konfidence_types::git::GitField;
 
 use super::form::{self, Form};
-use super::parsed;
 use super::path::{self, Segment};
+use super::{digests, marks, parsed};
 use crate::fault::Fault;
 
 /// The comments by which Flux's image automation and Renovate find the values that they change.
@@ -32,7 +32,8 @@ pub(super) struct Place {
     pub(super) line: usize,
     /// Whether it is a whole scalar without quotes.
     pub(super) is_bare: bool,
-    pub(super) has_digest_beside: bool,
+    /// Where the digests begin that pin the same image.
+    pub(super) digests: Vec<usize>,
     /// Whether a comment marks it for another updater.
     pub(super) is_marked: bool,
 }
@@ -43,7 +44,7 @@ impl Place {
             line: text[..span.start].matches('\n').count() + 1,
             span,
             is_bare,
-            has_digest_beside: false,
+            digests: Vec::new(),
             is_marked: false,
         }
     }
@@ -54,8 +55,14 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
     let marker = format!("# konfidence: {}", field.component);
     let mut found = match &field.path {
         Some(path) => by_path(field, path, text)?,
-        None => by_marker(&marker, text),
+        None => by_mark(field, text)?,
     };
+    // Several patches may have the same path, each with another image.
+    let form = Form::of(field)?;
+    let is_named = |place: &Place| form.find(&text[place.span.clone()]).is_some();
+    if field.path.is_some() && !form::prefix(form::text(field)).is_empty() && found.iter().any(is_named) {
+        found.retain(is_named);
+    }
     let name = field.path.as_ref().unwrap_or(&marker);
     let mut place = found.pop().ok_or_else(|| Fault::NoValue { file: file.clone(), name: name.clone() })?;
     let refusal = |why: &str| Fault::at(file, place.line, why);
@@ -84,9 +91,9 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
             format!("{value:?}")
         ))
     };
-    let part = Form::of(field)?.find(value).ok_or_else(mismatch)?;
+    let part = form.find(value).ok_or_else(mismatch)?;
     place.is_bare &= part.len() == value.len();
-    place.has_digest_beside |= value[part.end..].starts_with('@');
+    place.digests.extend(value[part.end..].starts_with('@').then_some(place.span.start + part.end + 1));
     place.span = place.span.start + part.start..place.span.start + part.end;
     Ok(place)
 }
@@ -97,18 +104,28 @@ pub(super) fn scalar<'a>(field: &GitField, path: &str, text: &'a str) -> Option<
     Some(&text[place.span.clone()])
 }
 
-/// Returns the last word before each `marker` that ends a line.
-fn by_marker(marker: &str, text: &str) -> Vec<Place> {
-    let ends_line = |(start, _): &(usize, &str)| {
-        text[start + marker.len()..].lines().next().is_none_or(|rest| rest.trim().is_empty())
-    };
-    let places = text.match_indices(marker).filter(ends_line).map(|(start, _)| {
-        let quoted = text[..start].trim_end_matches([' ', '\t']);
-        let before = quoted.trim_end_matches(['"', '\'']);
-        let start = before.rfind([' ', '\t', '\n', '"', '\'']).map_or(0, |gap| gap + 1);
-        Place::new(text, start..before.len(), quoted == before)
-    });
-    places.collect()
+/// Returns the value on each line that is marked with the field's component.
+fn by_mark(field: &GitField, text: &str) -> Result<Vec<Place>, Fault> {
+    let mut places = Vec::new();
+    for mark in marks::all(text).into_iter().filter(|mark| mark.component == field.component) {
+        let Some(word) = mark.words.last().cloned() else { continue };
+        let mut place = Place::new(text, word.clone(), !text[word.end..].starts_with(['"', '\'', '`']));
+        if mark.words.len() > 1 {
+            let why = "this line has several values in quotes; put the version on a line of its own";
+            return Err(Fault::at(&field.file, place.line, why));
+        }
+        if form::prefix(form::text(field)).is_empty() {
+            place.span.start += marks::split(&text[word.clone()]).0.len();
+            place.is_bare &= place.span == word;
+        }
+        place.digests = marks::digests_beside(text, word.start);
+        places.push(place);
+    }
+    // A tag and its digest have the same mark.
+    if places.len() > 1 {
+        places.retain(|place| marks::is_digest(text, place.span.start) == form::is_only_digest(field));
+    }
+    Ok(places)
 }
 
 fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault> {
@@ -143,7 +160,7 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault
                 ),
             ));
         }
-        search.walk(document, 0, &segments, false);
+        search.walk(document, 0, &segments, &[]);
     }
     Ok(search.found)
 }
@@ -156,7 +173,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Follows `segments` from `node`, whose span counts from `offset`.
-    fn walk(&mut self, node: &Node, offset: usize, segments: &[Segment], has_digest_beside: bool) {
+    fn walk(&mut self, node: &Node, offset: usize, segments: &[Segment], digests: &[usize]) {
         let span = offset + node.span.start..offset + node.span.end;
         match (segments, &node.content) {
             (_, Content::Alias) => self.found.push(Place::new(self.text, span, true)),
@@ -164,7 +181,7 @@ impl Search<'_> {
                 let start = self.text[span.clone()].find(value).map(|start| span.start + start);
                 let span = start.map_or(span, |start| start..start + value.len());
                 self.found.push(Place {
-                    has_digest_beside,
+                    digests: digests.into(),
                     ..Place::new(self.text, span, matches!(*style, ScalarStyle::Plain { .. }))
                 });
             }
@@ -172,7 +189,7 @@ impl Search<'_> {
             ([], Content::List(items)) => {
                 for item in items {
                     if item.text().is_some_and(|text| self.form.find(text).is_some()) {
-                        self.walk(item, offset, &[], false);
+                        self.walk(item, offset, &[], &[]);
                     }
                 }
             }
@@ -180,24 +197,59 @@ impl Search<'_> {
             (_, Content::Scalar(_, ScalarStyle::Literal { .. })) => {
                 let start = self.text[..span.start].rfind('\n').map_or(0, |end| end + 1);
                 for document in located::parse(&self.text[start..span.end]).unwrap_or_default() {
-                    self.walk(&document, start, segments, false);
+                    self.walk(&document, start, segments, &[]);
+                }
+            }
+            // The elements of a list such as `postRenderers` have nothing to select them by.
+            ([Segment::Key(_), ..], Content::List(items)) => {
+                for item in items {
+                    self.walk(item, offset, segments, &[]);
                 }
             }
             ([Segment::Key(name), rest @ ..], _) => {
-                let has_digest =
-                    node.get("digest").and_then(Node::text).is_some_and(|digest| digest.starts_with("sha256:"));
+                let entries = node.entries().iter().filter_map(|[key, value]| Some((key.text()?, value)));
+                let mut beside = self.digests(entries, name, offset);
+                beside.extend(digests.iter().filter(|_| name == "value"));
                 for [_, value] in node.entries().iter().filter(|[key, _]| key.text() == Some(name)) {
-                    self.walk(value, offset, rest, has_digest);
+                    self.walk(value, offset, rest, if rest.is_empty() { &beside } else { &[] });
                 }
             }
             ([Segment::Element(key, value), rest @ ..], _) => {
-                for element in
-                    node.items().iter().filter(|element| element.get(key).and_then(Node::text) == Some(value))
-                {
-                    self.walk(element, offset, rest, false);
+                let parameters = node.items().iter().filter_map(|it| Some((it.get(key)?.text()?, it.get("value")?)));
+                let beside = self.digests(parameters, value, offset);
+                for element in node.items().iter().filter(|element| selected(element, key).as_ref() == Some(value)) {
+                    self.walk(element, offset, rest, &beside);
                 }
             }
             _ => {}
         }
     }
+
+    /// Returns where those of `entries` begin that pin the image whose version has the key `own`.
+    fn digests<'n>(&self, entries: impl Iterator<Item = (&'n str, &'n Node)>, own: &str, offset: usize) -> Vec<usize> {
+        let beside = entries.filter(|(key, _)| digests::is_key(key) && digests::belongs_to(key, own));
+        let starts = beside.filter_map(|(key, node)| {
+            let start = offset + node.span.start;
+            match &node.content {
+                Content::Scalar(value, _) if digests::is_digest(key, value) => {
+                    Some(start + self.text[start..].find(value)?)
+                }
+                Content::Alias => Some(start),
+                _ => None,
+            }
+        });
+        starts.collect()
+    }
+}
+
+/// Returns the value by which `key` selects an element of a list. A key with dots leads into the element, and into its patch.
+pub(super) fn selected(element: &Node, key: &str) -> Option<String> {
+    if let Content::Scalar(text, ScalarStyle::Literal { .. }) = &element.content {
+        return selected(parsed::documents(text).ok()?.first().filter(|inner| inner.text().is_none())?, key);
+    }
+    if let Some(value) = element.get(key) {
+        return value.text().map(str::to_owned);
+    }
+    let (first, rest) = key.split_once('.')?;
+    selected(element.get(first)?, rest)
 }

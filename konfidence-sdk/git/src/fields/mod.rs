@@ -1,8 +1,11 @@
 //! The fields that hold a stage's versions: how they are read, and the edit that changes nothing else (V3 to V5).
 
+mod aliases;
+pub(crate) mod digests;
 pub(crate) mod discover;
 pub(crate) mod form;
 mod locate;
+mod marks;
 pub(crate) mod owners;
 pub(crate) mod parsed;
 pub(crate) mod path;
@@ -13,8 +16,10 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub(crate) use aliases::OwnKeys;
 pub(crate) use form::{Form, is_chart, is_git_ref, is_listed_chart, is_pinned};
 use konfidence_sdk_base::located::{self, Content, Node};
+use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_types::git::{GitField, GitTarget};
 use locate::locate;
 pub(crate) use locate::without_updaters;
@@ -46,12 +51,18 @@ pub(crate) fn is_same_place(one: &GitField, other: &GitField) -> bool {
     }
     let is_same_path = match (&one.path, &other.path) {
         (Some(one), Some(other)) => path::parse(one) == path::parse(other),
-        (None, None) => one.component == other.component,
+        (None, None) => one.component == other.component && form::is_only_digest(one) == form::is_only_digest(other),
         _ => false,
     };
     let documents = one.document.as_ref().zip(other.document.as_ref());
     let is_other_item = is_git_ref(one) && is_git_ref(other) && one.value != other.value;
     is_same_path && !is_other_item && documents.is_none_or(|(one, other)| one == other)
+}
+
+/// Returns whether a field with a path and one with a mark name the same value in `text`.
+pub(crate) fn is_marked_place(one: &GitField, other: &GitField, text: &str) -> bool {
+    let end = |field| locate(field, text).ok().map(|place| place.span.end);
+    one.file == other.file && one.path.is_some() != other.path.is_some() && end(one).is_some() && end(one) == end(other)
 }
 
 /// Returns what a live object has at the field's path, if that has the field's form. `spec` is the object's spec.
@@ -68,14 +79,30 @@ pub(crate) fn value_in_spec(field: &GitField, spec: &Value) -> Option<String> {
     Some(text[Form::of(field).ok()?.find(&text)?].to_owned())
 }
 
-/// Returns the lock file and the folder of vendored charts, if the field is a chart's dependency.
+/// The files that list a chart's dependencies, each with its lock file. The second is that of `apiVersion: v1`.
+const LOCK_FILES: [(&str, &str); 2] = [("Chart.yaml", "Chart.lock"), ("requirements.yaml", "requirements.lock")];
+
+pub(crate) fn is_lock_file(file: &str) -> bool {
+    LOCK_FILES.iter().any(|(_, lock)| file.ends_with(lock))
+}
+
+/// Returns the lock file and the folder of vendored charts, if `file` lists a chart's dependencies.
+pub(crate) fn chart_pins(file: &str) -> Option<[String; 2]> {
+    let (folder, lock) = LOCK_FILES.iter().find_map(|(list, lock)| Some((file.strip_suffix(list)?, *lock)))?;
+    Some([lock, "charts"].map(|name| format!("{folder}{name}")))
+}
+
+/// Returns those if the field may be a dependency. A mark may be on any line of the file.
 fn neighbours(field: &GitField) -> Option<[String; 2]> {
-    let folder = field.file.strip_suffix("Chart.yaml")?;
-    field
-        .path
-        .as_ref()?
-        .starts_with("dependencies[")
-        .then(|| ["Chart.lock", "charts"].map(|name| format!("{folder}{name}")))
+    if field.path.as_ref().is_none_or(|path| path.starts_with("dependencies")) { chart_pins(&field.file) } else { None }
+}
+
+/// Returns the name of the dependency whose version is at `offset`. Its vendored copy has that name, whatever its alias is.
+fn dependency_at(text: &str, offset: usize) -> Option<String> {
+    let documents = parsed::documents(text).ok()?;
+    let mut dependencies = documents.first()?.get("dependencies")?.items().iter();
+    let own = dependencies.find(|it| it.get("version").is_some_and(|version| version.span.contains(&offset)))?;
+    Some(own.get("name")?.text()?.into())
 }
 
 /// Returns the paths that [`read`] needs.
@@ -123,27 +150,38 @@ pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: b
                 "two fields point to the same value in this file; give each field and each stage a separate value",
             );
         }
-        if place.has_digest_beside && !is_chart(field) && !is_pinned(fields, &field.component) {
+        if !is_chart(field) && !place.digests.iter().all(|digest| has_field(fields, field, text, *digest)) {
             return refusal(
-                "the image is also pinned by a digest, so changing only this tag would keep the old image \
-                 running; add a field whose `value` contains {digest}",
+                "the image is also pinned by a digest, so changing only this tag would keep the old image running; \
+                 add a field for the digest, whose `value` contains {digest}, or {sha256} if it lacks `sha256:`",
             );
         }
-        if let Some([lock, vendored]) = neighbours(field) {
-            let is_vendored = files.get(&vendored).is_some_and(|names| {
-                names.lines().any(|name| name.starts_with(field.component.trim_end_matches("-chart")))
-            });
+        if let Some([lock, vendored]) = neighbours(field)
+            && let Some(chart) = dependency_at(text, place.span.start)
+        {
+            let is_vendored =
+                files.get(&vendored).is_some_and(|names| names.lines().any(|name| name.starts_with(&chart)));
             if is_vendored || files.contains_key(&lock) {
                 let pin = if is_vendored { vendored } else { lock };
                 return refusal(&format!(
-                    "{pin} pins this chart dependency, so Helm would ignore a new version in Chart.yaml; \
-                     remove {pin} from git"
+                    "{pin} pins this chart dependency, so Helm would ignore or refuse a new version; remove {pin} from git"
                 ));
             }
         }
         values.insert(key(field), text[place.span].to_owned());
     }
     Ok((values, has_updater))
+}
+
+/// Returns whether the digest at `offset` in the file of `tag` is a field of the same component.
+fn has_field(fields: &[GitField], tag: &GitField, text: &str, offset: usize) -> bool {
+    if text[offset..].starts_with('*') {
+        return is_pinned(fields, &tag.component);
+    }
+    let mut own = fields.iter().filter(|field| field.component == tag.component && field.file == tag.file);
+    // The form of a field may leave `sha256:` out.
+    let offset = offset + if text[offset..].starts_with("sha256:") { "sha256:".len() } else { 0 };
+    own.any(|field| locate(field, text).is_ok_and(|place| place.span.contains(&offset)))
 }
 
 /// Returns the value of one field, if it can be found.
@@ -182,7 +220,8 @@ pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Resu
     for field in fields {
         let before = text_of(field, &changed).or_else(|_| text_of(field, files))?;
         let place = locate(field, before)?;
-        let Some(value) = values.get(&key(field)).filter(|value| **value != before[place.span.clone()]) else {
+        let present = &before[place.span.clone()];
+        let Some(value) = values.get(&key(field)).filter(|value| !is_same_value(field, value, present)) else {
             continue;
         };
         let quote = if place.is_bare && form::needs_quotes(value) { "\"" } else { "" };
@@ -267,7 +306,7 @@ pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<ExactVers
         for (known, found) in [(&mut known.tag, found.tag), (&mut known.digest, found.digest)] {
             if known.is_empty() {
                 *known = found;
-            } else if !found.is_empty() && *known != found {
+            } else if !is_same_version(known, &found) {
                 return Err(Fault::Versions(format!(
                     "the component {} has the version {found} in {}, but {known} in another of its fields; \
                      set both fields to the same version",
@@ -281,8 +320,14 @@ pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<ExactVers
 
 /// Returns the fields that both sides have, with different values.
 pub(crate) fn differing<'a>(fields: &'a [GitField], one: &Values, other: &Values) -> Vec<&'a GitField> {
-    fields
-        .iter()
-        .filter(|field| one.get(&key(field)).zip(other.get(&key(field))).is_some_and(|(one, other)| one != other))
-        .collect()
+    let differs = |field: &&GitField| {
+        let values = one.get(&key(field)).zip(other.get(&key(field)));
+        values.is_some_and(|(one, other)| !is_same_value(field, one, other))
+    };
+    fields.iter().filter(differs).collect()
+}
+
+/// Helm takes `9.0.1_up1` for `9.0.1+up1`.
+fn is_same_value(field: &GitField, one: &str, other: &str) -> bool {
+    one == other || (is_chart(field) && !is_git_ref(field) && one.replace('_', "+") == other.replace('_', "+"))
 }

@@ -5,9 +5,12 @@ use std::collections::BTreeSet;
 use konfidence_sdk_base::located::{Content, Node, ScalarStyle};
 use konfidence_types::git::GitField;
 
-use super::discover::{NOT_YAML, chart_in, form_of, image_in, marked_lines, plain_name, repository_of, selector};
+use super::discover::{
+    NOT_YAML, chart_in, digest_form, element_path, form_of, image_in, marked_lines, plain_name, repository_of, selector,
+};
+use super::locate::selected;
 use super::path::{self, Segment, join};
-use super::{form, is_chart, is_git_ref, parsed};
+use super::{digests, form, is_chart, is_git_ref, parsed};
 use crate::fault::Fault;
 use crate::glob::{self, APP};
 use crate::observe::image_name;
@@ -18,10 +21,16 @@ pub(crate) fn expand(pattern: &GitField, text: &str) -> Result<Vec<GitField>, Fa
     let marked = marked_lines(&pattern.file, text);
     let Some(segments) = pattern.path.as_deref().and_then(path::parse) else {
         let named =
-            marked.into_iter().filter(|line| pattern.component.is_empty() || pattern.component == line.component);
-        let fields = named.map(|line| {
+            marked.into_iter().filter(|(line, _)| pattern.component.is_empty() || pattern.component == line.component);
+        let fields = named.map(|(line, word)| {
             let mut field = pattern.clone();
             field.component = line.component;
+            field.image = field.image.or(line.image);
+            field.value = match pattern.value.as_deref() {
+                None | Some("{digest}" | "{sha256}") => line.value,
+                Some(form) if form.contains('*') => form_for(form, word).or(line.value),
+                Some(form) => Some(form.into()),
+            };
             field
         });
         return Ok(fields.collect());
@@ -70,7 +79,7 @@ pub(crate) fn apps_in_path(pattern: &GitField, text: &str) -> Result<BTreeSet<St
 
 /// Returns the path and the form with which `init` finds `field`, and those like it in other apps.
 pub(crate) fn generalize(field: &GitField) -> (Option<String>, Option<String>) {
-    let form = form::text(field).replace("{tag}@{digest}", "{tag}");
+    let form = form::text(field).replace("{tag}@{digest}", "{tag}").replace("{sha256}", "{digest}");
     let form = match form.find('{') {
         _ if is_git_ref(field) => "*?ref={version}".into(),
         Some(start @ 1..) => format!("*{}", &form[start - 1..]),
@@ -78,6 +87,7 @@ pub(crate) fn generalize(field: &GitField) -> (Option<String>, Option<String>) {
     };
     let general = field.path.as_ref().map(|own| match &path::parse(own).unwrap_or_default()[..] {
         [.., Segment::Key(key)] if key == "image" => "**.image".into(),
+        _ if own.ends_with("/image].value") => "**.patch[path=*/image].value".into(),
         [Segment::Key(list), Segment::Element(by, _), Segment::Key(key)] => format!("{list}[{by}=*].{key}"),
         [.., Segment::Element(_, _), Segment::Key(key)] if key == "value" => "**.parameters[name=*tag].value".into(),
         [.., Segment::Key(list), Segment::Element(by, _), Segment::Key(key)] => {
@@ -113,19 +123,28 @@ impl Search<'_> {
                     .for_each(|inner| self.walk(inner, inner, path, segments));
             }
             ([Segment::Key(name), rest @ ..], _) if name == "**" => {
-                self.walk(parent, node, path, rest);
+                // A key would lead into the elements of a list, which are searched below.
+                if node.items().is_empty() || !matches!(rest, [Segment::Key(_), ..]) {
+                    self.walk(parent, node, path, rest);
+                }
                 self.walk_entries(node, path, "*", segments);
-                for (element, (key, value)) in
-                    node.items().iter().filter_map(|element| Some((element, selector(element)?)))
-                {
-                    self.walk(node, element, &format!("{path}[{key}={value}]"), segments);
+                for element in node.items() {
+                    if let Some(path) = element_path(path, element) {
+                        self.walk(node, element, &path, segments);
+                    }
+                }
+            }
+            ([Segment::Key(_), ..], Content::List(elements)) => {
+                for element in elements.iter().filter(|element| selector(element).is_none()) {
+                    if let Some(path) = element_path(path, element) {
+                        self.walk(node, element, &path, segments);
+                    }
                 }
             }
             ([Segment::Key(name), rest @ ..], _) => self.walk_entries(node, path, name, rest),
             ([Segment::Element(key, wanted), rest @ ..], _) => {
                 for element in node.items() {
-                    if let Some(value) = element.get(key).and_then(Node::text).filter(|value| glob::fits(wanted, value))
-                    {
+                    if let Some(value) = selected(element, key).filter(|value| glob::fits(wanted, value)) {
                         self.walk(node, element, &format!("{path}[{key}={value}]"), rest);
                     }
                 }
@@ -146,7 +165,11 @@ impl Search<'_> {
         // Beside a chart, an Application has sources whose revision is a branch.
         let is_branch =
             path.ends_with(".targetRevision") && chart_in(map).is_none() && !value.contains(char::is_numeric);
-        let Some(form) = form_for(form::text(self.pattern), value).filter(|_| !is_branch) else { return };
+        let Some(mut form) = form_for(form::text(self.pattern), value).filter(|_| !is_branch) else { return };
+        let key = path.strip_suffix("].value").unwrap_or(path);
+        if form == "{digest}" || (form == "{tag}" && digests::is_digest(key, value)) {
+            form = digest_form(value).into();
+        }
         let prefix = form::prefix(&form);
         let mut field = self.pattern.clone();
         field.document.clone_from(&self.document);

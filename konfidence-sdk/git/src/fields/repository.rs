@@ -9,7 +9,7 @@ use super::patterns;
 use crate::observe::image_name;
 
 /// The endings of the keys that hold a version, each with the keys that name its repository in their place.
-const BESIDE: [(&str, &[&str]); 9] = [
+const BESIDE: [(&str, &[&str]); 10] = [
     ("ref.tag", &["url"]),
     ("ref.semver", &["url"]),
     ("ref.digest", &["url"]),
@@ -18,6 +18,7 @@ const BESIDE: [(&str, &[&str]); 9] = [
     ("Tag", &["Registry", "Repository", "Name", ""]),
     ("tag", &["registry", "repository", "repo", "image", "name"]),
     ("digest", &["registry", "repository", "repo", "image", "newName"]),
+    ("sha", &["registry", "repository", "repo", "image"]),
     ("version", &["sourceRef.name", "repository", "repo", "chart"]),
 ];
 

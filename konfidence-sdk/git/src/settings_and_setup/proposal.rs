@@ -46,7 +46,7 @@ fn with_registry(image: &str, own: &str) -> String {
 }
 
 fn discovered(stage: &StageFiles) -> Vec<GitField> {
-    let files = stage.files.iter().filter(|(file, _)| !file.ends_with("Chart.lock"));
+    let files = stage.files.iter().filter(|(file, _)| !fields::is_lock_file(file));
     files.flat_map(|(file, text)| discover(&stage.name, file, text)).collect()
 }
 

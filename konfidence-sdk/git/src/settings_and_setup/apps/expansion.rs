@@ -7,6 +7,7 @@ use konfidence_types::git::GitTarget;
 use super::entry::{AppsEntry, FieldPattern};
 use super::pairing::{self, Found, Side};
 use super::survey::history::versions_in_line;
+use super::survey::pins::paths_of;
 use super::tree::Source;
 use super::{Apps, Environment, Tree, Trees};
 use crate::access;
@@ -82,6 +83,7 @@ impl Apps {
         let mut expansion = self.find_in(&trees)?;
         expansion.remarks.extend(super::omissions::of(&expansion, &trees));
         expansion.remarks.extend(super::omissions::of_read_only(&expansion, &trees));
+        expansion.remarks.extend(super::omissions::of_floating_tags(&expansion));
         Ok(expansion)
     }
 
@@ -169,18 +171,19 @@ impl Apps {
                 has_matched |= found.as_ref().is_ok_and(|found| !found.is_empty()) || found.is_err();
                 if found.as_ref().is_ok_and(Vec::is_empty) {
                     let version = || text.lines().flat_map(versions_in_line).find(|(key, _)| !key.is_empty());
-                    let place = || version().map(|(key, _)| format!("`{key}` in {path}"));
+                    let place = || {
+                        let (key, version) = version()?;
+                        Some(format!("`{}` in {path}", paths_of(path, text, key, version).first()?))
+                    };
                     candidate.unmatched = candidate.unmatched.take().or_else(place);
                     continue;
                 }
                 let (folder, subfolder) = split_at_app(&pattern, path, if pattern.contains(APP) { &key } else { &app });
                 for own in found.map_err(|why| candidate.fault = Some(why.into())).unwrap_or_default() {
                     candidate.claim(&app, entry, (index, &field.file), &folder)?;
-                    if !candidate
-                        .found
-                        .iter()
-                        .any(|known| known.stage == index && fields::is_same_place(&known.field, &own))
-                    {
+                    let is_same =
+                        |known: &_| fields::is_same_place(known, &own) || fields::is_marked_place(known, &own, text);
+                    if !candidate.found.iter().any(|known| known.stage == index && is_same(&known.field)) {
                         candidate.found.push(Found::new(
                             (index, &stage.name),
                             &key,
@@ -293,6 +296,14 @@ impl Expansion<'_> {
                 target,
                 values,
             });
+        }
+        for (stage, index) in stages.iter().zip(&present) {
+            let own = &*stage.environment.name;
+            let target_of =
+                |name| stages.iter().find(|other| other.environment.name == name).map(|other| &other.target);
+            let names = apps.environments.iter().map(|other| &*other.name).filter(|name| *name != own);
+            let others: Vec<_> = names.map(|name| (name, target_of(name))).collect();
+            fields::OwnKeys::new(own, &stage.target, &others).check(&stage.target.fields, &trees[*index].files)?;
         }
         self.remarks.extend(remarks.into_iter().map(|remark| format!("{app}: {remark}")));
         self.without_own_version.extend(unpaired.iter().any(|(name, _)| name == app).then(|| app.into()));

@@ -15,7 +15,7 @@ use crate::glob::{self, APP};
 use crate::settings_and_setup::proposal::overrides;
 
 /// The keys that say nothing about which component a value belongs to.
-pub(super) const GENERAL: &str = "image images tag newTag imageTag image_tag digest version value values valuesObject helm source spec chart from name";
+pub(super) const GENERAL: &str = "image images tag newTag imageTag image_tag digest imageDigest sha sha256 shasum version value values valuesObject helm source spec chart from name";
 
 /// A field that a pattern has matched.
 #[derive(Clone)]
@@ -45,8 +45,7 @@ impl Found {
         field: GitField,
     ) -> Self {
         let path = field.path.as_ref().unwrap_or(&field.component);
-        let (above, key) = path.rsplit_once('.').unwrap_or(("", path));
-        let path = if ["tag", "newTag", "digest"].contains(&key) { above } else { path };
+        let path = if field.path.is_some() { fields::digests::subject(path) } else { path };
         let item = if fields::is_git_ref(&field) { form::text(&field) } else { "" };
         let place = [&subfolder, field.document.as_deref().unwrap_or_default(), path, item].join(" ");
         // The `dev` in an app called `ua-dev-tools` is no stage. Fields that name their image pair up by that.

@@ -154,10 +154,7 @@ impl Apps {
             if is_link {
                 tree.add_link(&path);
             } else if self.matches(&path) {
-                let chart = path
-                    .strip_suffix("Chart.yaml")
-                    .map(|folder| ["Chart.lock", "charts"].map(|name| format!("{folder}{name}")));
-                paths.extend(chart.into_iter().flatten().chain([path]));
+                paths.extend(crate::fields::chart_pins(&path).into_iter().flatten().chain([path]));
             }
         }
         if let Ok(files) = git.read(remote, &head, &paths).await {

@@ -16,6 +16,8 @@ use crate::settings_and_setup::apps::{ProposedStage, Survey};
 pub(crate) struct Draft {
     pub(in crate::settings_and_setup::apps) entries: Vec<AppsEntry>,
     pub(crate) notes: Vec<String>,
+    /// The note that all versions are one app. It no longer holds once that is split.
+    pub(crate) note_on_one_app: Option<String>,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -84,7 +86,7 @@ impl Survey {
             let own = entry.files_of(files, stage);
             let matching =
                 self.tree.files.iter().filter_map(|(file, text)| Some((glob::find(&own, file)?, file, text)));
-            let matching: Vec<_> = matching.filter(|(_, file, _)| !file.ends_with("Chart.lock")).collect();
+            let matching: Vec<_> = matching.filter(|(_, file, _)| !crate::fields::is_lock_file(file)).collect();
             if matching.is_empty() {
                 return Err(self.why_unmatched(&files.file.replace(STAGE, stage)));
             }
@@ -195,7 +197,8 @@ impl Draft {
             ));
             self.add(None, fields, Vec::new());
         } else {
-            self.notes.push(format!("all versions in these files are promoted together, as the app {project}"));
+            self.note_on_one_app =
+                Some(format!("all versions in these files are promoted together, as the app {project}"));
             self.add(Some(project.into()), pins::fields(files, pins), Vec::new());
         }
     }

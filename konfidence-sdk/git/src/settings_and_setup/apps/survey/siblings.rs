@@ -15,7 +15,8 @@ const NO_STAGES: [&str; 10] =
     ["base", "bases", "local", "common", "default", "defaults", "shared", "values", "kustomization", "template"];
 
 /// Folders and files that are not deployed as they are.
-const IGNORED: [&str; 7] = ["templates", "crds", "flux-system", "testdata", "node_modules", "vendor", "Chart.lock"];
+const IGNORED: [&str; 8] =
+    ["templates", "crds", "flux-system", "testdata", "node_modules", "vendor", "Chart.lock", "requirements.lock"];
 
 /// Maximum number of stages. More files side by side are apps.
 const MAX_STAGES: usize = 24;

@@ -1,3 +1,6 @@
+mod aliases;
+mod finding;
+
 use super::*;
 use crate::versions::Version;
 
@@ -52,6 +55,7 @@ fn v5_a_field_that_would_not_decide_is_refused() {
         ("a", "a: v1 # {\"$imagepolicy\": \"x\"}", "another update tool"),
         ("a", "# renovate: datasource=docker\na: v1", "another update tool"),
         ("a", "a: v1\ndigest: sha256:00", "also pinned by a digest"),
+        ("a", "d: &d x\na: v1\ndigest: *d", "also pinned by a digest"),
         ("a", "a: v1@sha256:00", "should have the format"),
         ("a", "a: v1\nsops: {mac: x}", "SOPS"),
         ("dependencies[name=web].version", "dependencies: [{name: web, version: v1}]", "Chart.lock"),
@@ -59,4 +63,33 @@ fn v5_a_field_that_would_not_decide_is_refused() {
         let refusal = edit(&format!("path: '{path}'"), text, "v2").unwrap_err();
         assert!(refusal.contains(why), "{refusal}");
     }
+}
+
+#[test]
+fn v5_a_dependency_that_a_lock_or_a_copy_pins_is_refused() {
+    let text = "dependencies:\n- name: redis\n  alias: cache\n  version: v1 # konfidence: web\n";
+    for (file, other, content, is_refused) in [
+        ("a/requirements.yaml", "a/requirements.lock", "", true),
+        ("a/requirements.yaml", "a/charts", "redis-1.tgz\n", true),
+        ("a/Chart.yaml", "a/charts", "redis\n", true),
+        ("a/Chart.yaml", "a/charts", "web\n", false),
+    ] {
+        for path in [Some("dependencies[alias=cache].version"), None] {
+            let field = serde_json::json!({"component": "web", "file": file, "path": path});
+            let fields = [serde_json::from_value(field).unwrap()];
+            assert!(paths(&fields).contains(&other.into()));
+            let found = read(&fields, &[(file.into(), text.into()), (other.into(), content.into())].into());
+            assert_eq!(found.is_err_and(|why| why.to_string().contains(other)), is_refused, "{other} {path:?}");
+        }
+    }
+}
+
+#[test]
+fn v33_a_charts_version_may_be_spelled_as_its_tag() {
+    assert_eq!(edit("path: a", "a: v1", "9.0.1+up1").unwrap(), "a: 9.0.1_up1");
+    let field = serde_json::json!({"component": "web", "file": "a", "path": "a", "value": "{version}"});
+    let fields = [serde_json::from_value(field).unwrap()];
+    let values = read(&fields, &[("a".into(), "a: 9.0.1_up1".into())].into()).unwrap();
+    let rendered = render(&fields, &versions(&fields, &values).unwrap()).unwrap();
+    assert!(rendered["a a {version}"] == "9.0.1+up1" && differing(&fields, &values, &rendered).is_empty());
 }
