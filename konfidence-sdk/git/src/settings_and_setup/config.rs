@@ -18,6 +18,8 @@ use crate::{access, fields};
 pub(super) const DEFAULT_INSTALLATION: &str = "konfidence-system/konfidence";
 /// Stands in `components` for a chart whose version CI or a person names.
 pub(super) const CHART: &str = "chart";
+/// The values of `git.provider`. Forgejo has the API of Gitea.
+const PROVIDERS: [&str; 4] = ["github", "gitlab", "gitea", "forgejo"];
 
 /// A project that is released by commits to its own repository.
 #[derive(Deserialize, JsonSchema)]
@@ -40,6 +42,7 @@ struct File {
     installation: Option<String>,
     /// The users who may push besides the account `konfidence-pusher`, such as the OpenID subjects of CI jobs.
     #[serde(default, deserialize_with = "read_names")]
+    #[schemars(with = "Names")]
     pushers: Vec<String>,
     /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: yes.
     require_running_pod: Option<bool>,
@@ -56,10 +59,11 @@ pub(super) struct Repository {
     /// The branch that is written. Absent: `main`.
     branch: Option<String>,
     /// The API for pull requests: `github`, `gitlab` or `gitea`. github.com and gitlab.com need none.
+    #[schemars(extend("enum" = PROVIDERS))]
     provider: Option<String>,
     /// The author of the commits, as `Name <address>`.
     author: Option<String>,
-    /// Their first line, with `{action}`, `{stage}` and `{versions}`.
+    /// Their title and further lines, such as `Signed-off-by:`, with `{action}`, `{stage}` and `{versions}`.
     message: Option<String>,
     /// Whether everyone's pull requests get the status `konfidence/gates`. Absent: only those of Konfidence do.
     #[serde(default)]
@@ -87,6 +91,7 @@ impl Repository {
 pub(super) enum Names {
     One(String),
     Several(Vec<String>),
+    None,
 }
 
 stage_entry!(GitStage {
@@ -280,6 +285,22 @@ impl Project {
     pub fn without_pods(mut self) -> Self {
         self.stages.iter_mut().for_each(|stage| forget_pods(&mut stage.target));
         self
+    }
+
+    /// Refuses a `git.provider` whose API Konfidence does not have (V133). `text` is that of the file.
+    ///
+    /// The reader accepts any, because the controllers also read the files that earlier releases have set up.
+    #[doc(hidden)]
+    pub fn require_known_provider(&self, text: &str) -> Result<(), String> {
+        if self.provider.is_empty() || PROVIDERS.contains(&self.provider.as_str()) {
+            return Ok(());
+        }
+        let why = format!(
+            "Konfidence has no API for {:?}; write github, gitlab or gitea, or remove the key, because direct commits \
+             work with any git host",
+            self.provider
+        );
+        Err(Mistake::new("git.provider", why).in_text(text))
     }
 
     /// Returns whether CI names the versions of a component, because it has no tag or range to follow.

@@ -1,6 +1,7 @@
 //! Tables for the rules, on a Stage with one component that is built by hand.
 
 mod goal;
+mod message;
 mod watching;
 mod writing;
 
