@@ -145,6 +145,11 @@ impl Git for GitProgram {
         self.checked(remote, &branch, branch.round.join(is_urgent, reading).await).await
     }
 
+    async fn default_branch(&self, remote: &Remote, max_age: Duration) -> Option<String> {
+        let asked = Instant::now();
+        self.mirror(remote).await.ok()?.default_branch(asked.checked_sub(max_age).unwrap_or(asked)).await
+    }
+
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
         self.branch(remote).await?.read(commit, paths).await
     }
@@ -233,6 +238,10 @@ impl Git for GitProgram {
         checks: RequiredChecks,
     ) -> Result<MergeOutcome, GitError> {
         self.on_host(remote, async |host| host.merge(request, checks).await).await
+    }
+
+    async fn merge_obstacle(&self, remote: &Remote, request: &PullRequest, checks: RequiredChecks) -> Option<GitError> {
+        self.on_host(remote, async |host| Ok(host.merge_obstacle(request, checks).await)).await.ok()?
     }
 
     async fn update_branch(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {

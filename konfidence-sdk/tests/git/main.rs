@@ -10,6 +10,7 @@ mod proposals;
 mod search;
 mod statuses;
 mod world;
+mod writes;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -202,7 +203,8 @@ fn v17_the_reason_of_a_revert_closes_no_issue() {
     world.promote("v2");
     let abort = json!({"vector": "git//versions:web=v2", "reason": "did not fix #1, closes https://h/o/r/issues/2", "who": "anna"});
     world.annotate("aborted", Some(&abort.to_string()));
-    assert!(world.host.state().last_message.ends_with("did not fix # 1, closes https://h/o/r/issues/ 2"));
+    let message = world.host.state().last_message.replace("\n ", " ");
+    assert!(message.ends_with("did not fix # 1, closes https://h/o/r/issues/ 2"));
 }
 
 #[test]

@@ -10,12 +10,12 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use konfidence_sdk::git::{Files, GitError, LoggedCommit, Remote};
-use tempfile::TempDir;
 
 use super::command;
+use crate::scratch::Scratch;
 
 /// After so many commits the clone is made anew, which is cheaper than collecting its garbage.
 const MAX_COMMITS: usize = 500;
@@ -23,6 +23,8 @@ const MAX_COMMITS: usize = 500;
 const MAX_GARBAGE: usize = 4 << 20;
 /// Maximum number of commits in a history.
 const MAX_LOG: usize = 50;
+/// The pause after a host has refused a fetch for its rate limit. Git does not pass `Retry-After` on.
+const RATE_LIMIT_PAUSE: Duration = Duration::from_mins(1);
 const FETCH: [&str; 6] = ["fetch", "--quiet", "--depth=1", "--no-tags", "--filter=blob:none", "origin"];
 
 /// The mode and the object id of each path.
@@ -46,14 +48,16 @@ fn ancestry(path: &str) -> impl Iterator<Item = &str> {
 pub(super) struct Mirror {
     pub(super) remote: Remote,
     /// It is taken out while git runs. So a run that is cancelled takes the clone with it, and leaves no lock file behind.
-    folder: Option<TempDir>,
+    folder: Option<Scratch>,
     /// The head, and when the request that showed it began.
     head: Option<(Instant, String)>,
+    /// When the host was last asked where `HEAD` points, and the branch that it has named.
+    default_branch: Option<(Instant, Option<String>)>,
     commits: BTreeSet<String>,
     own: BTreeMap<String, pushing::OwnCommit>,
     /// Those whose history has been fetched. A shallow fetch cuts that off again.
     deepened: BTreeSet<String>,
-    /// The last failure to fetch the head, and when it ended. The callers that have waited for it share it.
+    /// The last failure to fetch the head, and when it or its pause ended. The callers that have waited for it share it.
     outage: Option<(Instant, GitError)>,
     /// What each path is in the commits in which it was looked up last, newest first.
     lookups: BTreeMap<String, Vec<(String, Lookup)>>,
@@ -88,6 +92,7 @@ impl Mirror {
             remote: remote.clone(),
             folder: None,
             head: None,
+            default_branch: None,
             commits: BTreeSet::new(),
             own: BTreeMap::new(),
             deepened: BTreeSet::new(),
@@ -105,14 +110,14 @@ impl Mirror {
 
     #[cfg(test)]
     pub(super) fn folder(&self) -> Option<&std::path::Path> {
-        self.folder.as_ref().map(TempDir::path)
+        self.folder.as_ref().map(Scratch::path)
     }
 
     pub(super) async fn prepare(&mut self) -> Result<(), GitError> {
         if self.folder.is_some() && self.commits.len() < MAX_COMMITS && self.garbage < MAX_GARBAGE {
             return Ok(());
         }
-        let folder = TempDir::with_prefix("konfidence-git-").map_err(scratch_failure)?;
+        let folder = Scratch::new("git").map_err(scratch_failure)?;
         for (name, text) in [("ca.crt", &self.remote.credentials.ca), ("key", &self.remote.credentials.signing_key)] {
             let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(folder.path().join(name));
             file.and_then(|mut file| writeln!(file, "{text}")).map_err(scratch_failure)?;
@@ -143,6 +148,16 @@ impl Mirror {
         Ok(!self.git(&["ls-remote", "--heads", "origin", reference], "").await?.is_empty())
     }
 
+    /// Returns the branch to which the repository's `HEAD` points. During an outage, the fetch of the head reports that.
+    pub(super) async fn default_branch(&mut self, not_before: Instant) -> Option<String> {
+        if self.outage.is_none() && self.default_branch.as_ref().is_none_or(|(at, _)| *at < not_before) {
+            let listed = self.git(&["ls-remote", "--symref", "origin", "HEAD"], "").await.unwrap_or_default();
+            let branch = listed.lines().find_map(|line| line.strip_prefix("ref: refs/heads/")?.strip_suffix("\tHEAD"));
+            self.default_branch = Some((Instant::now(), branch.map(str::to_owned)));
+        }
+        self.default_branch.clone()?.1
+    }
+
     /// Returns the head. A fetch asks for its one reference, where `ls-remote` would download all branches.
     pub(super) async fn head(&mut self, not_before: Instant) -> Result<String, GitError> {
         if let Some(head) = self.known_head(not_before) {
@@ -156,7 +171,10 @@ impl Mirror {
         self.deepened.clear();
         let depth = format!("--depth={}", if self.index.is_used() { history::POLL_DEPTH } else { 1 });
         let fetched = self.git(&[&FETCH[..], &[&depth, &branch]].concat(), "").await;
-        self.outage = fetched.clone().err().map(|error| (Instant::now(), error));
+        self.outage = fetched.clone().err().map(|error| {
+            let pause = if error == command::rate_limit(&self.remote) { RATE_LIMIT_PAUSE } else { Duration::ZERO };
+            (Instant::now() + pause, error)
+        });
         fetched?;
         let head = self.git(&["rev-parse", "refs/fetched"], "").await?.trim().to_owned();
         self.commits.insert(head.clone());

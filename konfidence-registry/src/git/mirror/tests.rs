@@ -63,6 +63,17 @@ impl Origin {
 }
 
 #[tokio::test]
+async fn v117_the_default_branch_is_where_head_points() {
+    let Some(origin) = Origin::new() else { return };
+    let default = async |seconds| origin.git.default_branch(&origin.remote, Duration::from_secs(seconds)).await;
+    origin.shell("put tag 1");
+    assert_eq!(default(0).await.as_deref(), Some("main"));
+    origin.shell("git switch -qc release/2");
+    assert_eq!(default(60).await.as_deref(), Some("main"));
+    assert_eq!(default(0).await.as_deref(), Some("release/2"));
+}
+
+#[tokio::test]
 async fn v89_a_round_is_one_push_that_need_not_be_read_back() {
     let Some(origin) = Origin::new() else { return };
     let first = origin.shell("git config receive.denyCurrentBranch ignore; put other 1; put tag 1; git rev-parse HEAD");

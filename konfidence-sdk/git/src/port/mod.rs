@@ -188,6 +188,11 @@ pub trait Git: Send + Sync + 'static {
         self.head(remote, max_age).await
     }
 
+    /// Returns the branch to which the repository's `HEAD` pointed at most `max_age` ago. `None`: that is not known.
+    async fn default_branch(&self, _remote: &Remote, _max_age: Duration) -> Option<String> {
+        None
+    }
+
     /// Returns those of `paths` that `commit` has. A folder has its entries' names as lines, and a link is refused.
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError>;
 
@@ -291,6 +296,18 @@ pub trait Git: Send + Sync + 'static {
         _checks: RequiredChecks,
     ) -> Result<MergeOutcome, GitError> {
         self.auto_merge(remote, request).await.map(|()| MergeOutcome::Merged)
+    }
+
+    /// Returns why the host would refuse the merge of `request`, if it tells that without an attempt. It never merges.
+    ///
+    /// It is called after a refused merge, and saves the fetch that precedes each attempt. The default knows no obstacle.
+    async fn merge_obstacle(
+        &self,
+        _remote: &Remote,
+        _request: &PullRequest,
+        _checks: RequiredChecks,
+    ) -> Option<GitError> {
+        None
     }
 
     /// Asks the host to bring a pull request up to date with the remote's branch. It may get its new head a little later.
