@@ -14,9 +14,9 @@ use konfidence_controllers::text::OneLineFields;
 use konfidence_kube::access::{Access, Choice};
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::BoxFuture;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::store::MemoryStore;
 use konfidence_sdk::text::OneLine;
-use konfidence_sdk::types::GoDuration;
 use konfidence_sdk::upgrade::UpgradeSettings;
 use openidconnect::url::Url;
 use tokio::net::TcpListener;
@@ -201,7 +201,7 @@ fn namespaced_name(text: &str) -> Result<(String, String), &'static str> {
 }
 
 fn lifetime(text: &str) -> Result<Duration, &'static str> {
-    let duration = text.parse::<GoDuration>().ok().and_then(|it| Duration::try_from(it.as_signed_duration()).ok());
+    let duration = parse_duration(text).ok().and_then(|it| Duration::try_from(it.as_signed_duration()).ok());
     duration.filter(|duration| !duration.is_zero()).ok_or("a positive duration is expected, such as 8h")
 }
 

@@ -249,6 +249,25 @@ mod tests {
         assert!(tried > 100, "only {tried}");
     }
 
+    #[test]
+    fn v131_every_flag_takes_the_durations_of_the_file() {
+        let mut tried = 0;
+        for (path, command) in commands(&Cli::command()) {
+            let takes_time = |argument: &&clap::Arg| {
+                let mut names = argument.get_value_names().into_iter().flatten();
+                names.any(|name| ["DURATION", "SECONDS", "TIME"].contains(&name.as_str()))
+            };
+            for argument in command.get_arguments().filter(takes_time) {
+                let value = clap::Arg::new("value").value_parser(argument.get_value_parser().clone());
+                // Go's notation lacks this unit, and no flag's limit is below one minute.
+                let parsed = clap::Command::new("flag").arg(value).try_get_matches_from(["flag", "1MIN"]);
+                assert!(parsed.is_ok(), "{path:?} {}", argument.get_id());
+                tried += 1;
+            }
+        }
+        assert!(tried > 20, "only {tried}");
+    }
+
     /// The conventions of `docs/cli.md`, so that a new command follows them too.
     #[test]
     fn the_same_idea_has_the_same_options_in_every_command() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use futures::StreamExt;
 use konfidence_sdk::SignedDuration;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::kernel::BackOff;
 use konfidence_sdk::promotion::{Phase, conditions_of};
 use konfidence_sdk::store::Object;
@@ -32,10 +33,11 @@ pub(crate) struct WaitArgs {
     /// Wait until the operation has succeeded or failed, for at most 10 minutes. To set another limit, write a duration
     /// such as --wait=90s or --wait=5m
     #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = DEFAULT_TIMEOUT)]
+    #[arg(value_parser = parse_duration)]
     wait: Option<GoDuration>,
 
     /// The time limit for --wait. `--wait --timeout 90s` means the same as `--wait=90s`
-    #[arg(long, value_name = "DURATION", requires = "wait")]
+    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = parse_duration)]
     timeout: Option<GoDuration>,
 }
 

@@ -11,6 +11,7 @@ use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::application::chart::values::parse;
 use konfidence_sdk::application::parse_image;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_types::GoDuration;
 use kube::api::ApiResource;
 use kube::{Api, ResourceExt};
@@ -112,7 +113,7 @@ pub(crate) struct Install {
     without_flux: bool,
 
     /// How long to wait for the controllers' pods to become ready
-    #[arg(long, value_name = "DURATION", default_value = "5m")]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration)]
     timeout: GoDuration,
 
     /// Print the results of the checks that follow the installation as JSON or YAML

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use konfidence_sdk::clock::parse_duration;
 
 use crate::console::ConsoleArgs;
 use crate::dev::Dev;
@@ -36,8 +37,8 @@ const MANIFESTS: [(&str, &str); 3] = [
 /// fleet upgrade, and promotion through git. Its example is the software of a fictional bakery.
 #[derive(Args)]
 pub(crate) struct Demo {
-    /// How many seconds the demo pauses between two steps
-    #[arg(long, value_name = "SECONDS", default_value_t = 1.5, value_parser = pace)]
+    /// How long the demo pauses between two steps. A number without a unit means seconds
+    #[arg(long, value_name = "DURATION", default_value_t = 1.5, value_parser = pace)]
     pace: f64,
 
     /// Instead of running the demo, write example manifests for three stages into this folder, for use with `konfidence
@@ -99,8 +100,7 @@ fn save(folder: &Path) -> Result<(), Failure> {
 }
 
 fn pace(text: &str) -> Result<f64, String> {
-    match text.parse() {
-        Ok(seconds) if (0.0..=3600.0).contains(&seconds) => Ok(seconds),
-        _ => Err("a number of seconds from 0 to 3600 is expected".into()),
-    }
+    let with_unit = || Some(parse_duration(text).ok()?.as_signed_duration().as_secs_f64());
+    let seconds = text.parse().ok().or_else(with_unit);
+    seconds.filter(|seconds| (0.0..=3600.0).contains(seconds)).ok_or("a duration from 0s to 1h is expected".into())
 }

@@ -1,7 +1,7 @@
 //! `konfidence freeze`, `unfreeze` and `lift`. Each returns when the controller has acted.
 
 use clap::Args;
-use konfidence_sdk::clock::after;
+use konfidence_sdk::clock::{after, parse_duration};
 use konfidence_sdk::policy::{GateKind, freeze_environment};
 use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::versions::{State, VersionTable};
@@ -44,9 +44,9 @@ pub(crate) struct Freeze {
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
 
-    /// End the freeze automatically after this time, such as 2h [default: the freeze lasts until you run `konfidence
+    /// End the freeze automatically after this time, such as 2h or 7d [default: the freeze lasts until you run `konfidence
     /// unfreeze`]
-    #[arg(long = "for", value_name = "DURATION")]
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
     duration: Option<GoDuration>,
 
     #[command(flatten)]

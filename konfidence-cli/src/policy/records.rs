@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::indexes::CONFIGS_BY_TARGET;
 use konfidence_sdk::kernel::Reconciler;
@@ -48,7 +49,7 @@ pub(crate) struct Override {
     reason: String,
 
     /// How long the override stays valid, at most 24h
-    #[arg(long = "for", value_name = "DURATION", default_value = "1h")]
+    #[arg(long = "for", value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
     duration: GoDuration,
 
     /// With --to or stage/NAME: the version or vector that you want to let through. The command refuses if the override

@@ -3,6 +3,7 @@
 use std::io::IsTerminal;
 
 use clap::Args;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_types::GoDuration;
 use konfidence_types::upgrade::{RunState, UpgradeCondition, UpgradePlan, UpgradeRun};
 use kube::api::ListParams;
@@ -25,8 +26,8 @@ pub(super) struct Status {
     #[arg(short, long)]
     watch: bool,
 
-    /// Follow it at most this long (a Go duration such as 90s or 2h) [default: no limit]
-    #[arg(long, value_name = "DURATION", requires = "watch")]
+    /// Follow it at most this long (such as 90s or 2h) [default: no limit]
+    #[arg(long, value_name = "DURATION", requires = "watch", value_parser = parse_duration)]
     timeout: Option<GoDuration>,
 
     #[command(flatten)]

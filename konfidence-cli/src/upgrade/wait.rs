@@ -1,6 +1,7 @@
 //! `--wait` of the commands after which a run can proceed.
 
 use clap::Args;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_types::GoDuration;
 use konfidence_types::upgrade::UpgradeRun;
 
@@ -12,13 +13,13 @@ use crate::outcome::ResultArgs;
 /// Arguments of such a command. A run may take days, so the wait has no limit by default.
 #[derive(Args)]
 pub(super) struct RunOutcomeArgs {
-    /// Follow the run until it ends; at most this long, if given (a Go duration such as 90s or 2h)
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true)]
+    /// Follow the run until it ends; at most this long, if given (such as 90s or 2h)
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, value_parser = parse_duration)]
     #[allow(clippy::option_option, reason = "clap's form of an option whose value is optional")]
     wait: Option<Option<GoDuration>>,
 
     /// The limit of --wait, as kubectl and helm take it
-    #[arg(long, value_name = "DURATION", requires = "wait")]
+    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = parse_duration)]
     timeout: Option<GoDuration>,
 
     #[command(flatten)]

@@ -8,6 +8,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::internal::MAX_CLOCK_SKEW;
+pub use crate::internal::durations::parse_duration;
 
 /// Returns a stored time, unless it is more than five minutes ahead of `now`.
 ///

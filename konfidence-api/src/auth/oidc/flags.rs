@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::text::decode_lossy;
-use konfidence_sdk::types::GoDuration;
 use openidconnect::IssuerUrl;
 use openidconnect::url::Url;
 use serde_json::Value;
@@ -63,7 +63,7 @@ pub(crate) struct OidcFlags {
 }
 
 fn duration(text: &str) -> Result<Duration, &'static str> {
-    let duration = text.parse::<GoDuration>().ok().and_then(|it| Duration::try_from(it.as_signed_duration()).ok());
+    let duration = parse_duration(text).ok().and_then(|it| Duration::try_from(it.as_signed_duration()).ok());
     duration.ok_or("a duration is expected, such as 2m")
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use futures::future::try_join_all;
 use konfidence_sdk::application::detach::{Installation, Step, Write};
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
@@ -53,7 +54,7 @@ pub(crate) struct Detach {
     dry_run: bool,
 
     /// How long it may take
-    #[arg(long, value_name = "DURATION", default_value = "10m")]
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = parse_duration)]
     timeout: GoDuration,
 
     /// Print the result as data

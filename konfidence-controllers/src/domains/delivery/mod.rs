@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::clock::Clock;
+use konfidence_sdk::clock::{Clock, parse_duration};
 use konfidence_sdk::delivery::{Delivery, Settings, Unit};
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::store::{Key, Object, ObjectStore};
@@ -25,10 +25,11 @@ pub(super) const ENTRY: Entry =
 #[derive(clap::Args, Debug)]
 struct Flags {
     /// Delivery: how long a Gateway knows new backends before they get traffic; 0 switches in one write
-    #[arg(long, env = "KONFIDENCE_WARM_UP", value_name = "DURATION", default_value = "1s")]
+    #[arg(long, env = "KONFIDENCE_WARM_UP", value_name = "DURATION", default_value = "1s", value_parser = parse_duration)]
     warm_up: GoDuration,
     /// Delivery: how long the previous vector keeps running after a switch
     #[arg(long, env = "KONFIDENCE_DRAIN_PERIOD", value_name = "DURATION", default_value = "30s")]
+    #[arg(value_parser = parse_duration)]
     drain_period: GoDuration,
     /// Delivery: switch only to Services with a ready endpoint; set it to false if they scale to zero
     #[arg(long, env = "KONFIDENCE_REQUIRE_ENDPOINTS", value_name = "BOOL", default_value = "true")]

@@ -1,19 +1,28 @@
-//! The durations in `konfidence.yaml`, which may be spelled as people write them.
+//! The durations in `konfidence.yaml` and in flags, which may be spelled as people write them.
 
 use jiff::{Span, SpanRelativeTo};
 use konfidence_types::GoDuration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 
-/// Reads Go's form, and also such as `1d`, `90min` and `1H`. A day has 24 hours.
-fn parse(text: &str) -> Option<GoDuration> {
+/// Parses a duration as `konfidence.yaml` and all flags take it: in Go's notation, or such as `7d`, `90min` and `1H`.
+/// A day has 24 hours.
+///
+/// # Errors
+/// A message with examples, if `text` has no unit, is negative, or counts months or years.
+pub fn parse_duration(text: &str) -> Result<GoDuration, String> {
+    let duration = text.parse().ok().or_else(|| parse_spelled(text));
+    duration.ok_or_else(|| format!("{text:?} is no duration; write a number and a unit, such as 90s, 30m, 12h or 2d"))
+}
+
+fn parse_spelled(text: &str) -> Option<GoDuration> {
     // A capital M may mean months.
-    let is_ambiguous = text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M");
-    text.parse().ok().or_else(|| {
-        let span: Span = text.to_lowercase().parse().ok().filter(|_| !is_ambiguous)?;
-        let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-        GoDuration::from_nanos(duration.as_nanos().try_into().ok()?)
-    })
+    if text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M") {
+        return None;
+    }
+    let span: Span = text.to_lowercase().parse().ok()?;
+    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+    GoDuration::from_nanos(duration.as_nanos().try_into().ok()?)
 }
 
 /// Reads a duration. An empty value is refused, because a gate would otherwise vanish without a word.
@@ -23,9 +32,8 @@ pub fn read<'de, D: Deserializer<'de>, T: From<GoDuration>>(from: D) -> Result<T
 
 /// Does the same, but takes an empty value for none.
 pub fn read_or_null<'de, D: Deserializer<'de>>(from: D) -> Result<Option<GoDuration>, D::Error> {
-    let refusal = |text| format!("{text:?} is no duration; write a number and a unit, such as 90s, 30m, 12h or 2d");
     let text = Option::<String>::deserialize(from)?;
-    text.map(|text| parse(&text).ok_or_else(|| D::Error::custom(refusal(text)))).transpose()
+    text.map(|text| parse_duration(&text).map_err(D::Error::custom)).transpose()
 }
 
 #[cfg(test)]
@@ -43,7 +51,8 @@ mod tests {
             ("30", None),
             ("-1h", None),
         ] {
-            assert_eq!(super::parse(text).map(|duration| duration.to_string()).as_deref(), expected, "{text}");
+            let parsed = super::parse_duration(text).ok();
+            assert_eq!(parsed.map(|duration| duration.to_string()).as_deref(), expected, "{text}");
         }
     }
 }
