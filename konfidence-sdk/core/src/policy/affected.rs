@@ -180,6 +180,9 @@ async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
         }
         for policy in read.list(&waiting_for_namesakes(&stage)).await?.items {
             units.insert(Unit::Stage(stage.other(&policy.spec.target.landscape, "")));
+            if policy.spec.target.stages.contains(&stage.name) {
+                units.insert(Unit::Policy(Key::of(&*policy)));
+            }
         }
         units.extend(targets_of(read, Query::within(project).by(CONFIGS_BY_SOURCE_STAGE, stage.to_string())).await?);
         if changed.readable().is_some_and(|it| active::concerns(it)) {

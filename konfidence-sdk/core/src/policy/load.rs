@@ -187,7 +187,7 @@ pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Opti
     let (cached, project, mut policies) = (read.not_live(), &*name.project, policies_of(read, name).await?);
     for policy in &mut policies {
         mistakes::examine(&cached, project, policy).await?;
-        mistakes::examine_for(&stage, policy);
+        mistakes::examine_for(&cached, project, &stage, policy).await?;
     }
     let mut downstream =
         Policy::all(&cached.list(&Query::within(project).by(POLICIES_BY_UPSTREAM, name.to_string())).await?);
@@ -262,21 +262,30 @@ async fn promotions(read: &Read<'_>, view: &mut StageView) -> Result<(), StoreEr
 }
 
 async fn policy_view(read: &Read<'_>, project: &str, mut policy: Policy) -> Result<PolicyView, StoreError> {
-    let (cached, mut missing_upstream) = (read.not_live(), None);
+    let cached = read.not_live();
     mistakes::examine(&cached, project, &mut policy).await?;
-    for upstream in policy.upstream() {
-        let name = StageName::new(project, &upstream.landscape, &upstream.name);
-        let exists = if upstream.name.is_empty() {
-            namespace_of(&cached, project, &name.landscape).await?.is_some()
-        } else {
-            stage(&cached, &name).await?.is_some()
-        };
-        if !exists {
-            missing_upstream.get_or_insert(name);
-        }
-    }
+    let missing_upstream = missing_upstream(&cached, project, &policy).await?;
     let guarded = guarded(read, project).await?.remove(&policy.name);
     let stages = stages_of(read, project, &policy.target).await?;
-    stages.iter().flatten().for_each(|stage| mistakes::examine_for(stage, &mut policy));
+    for stage in stages.as_deref().unwrap_or_default() {
+        mistakes::examine_for(&cached, project, stage, &mut policy).await?;
+    }
     Ok(PolicyView { policy, guarded, stages, missing_upstream })
+}
+
+/// Returns the first Stage of a gate `servedIn` that does not exist. Its name is empty if the whole landscape is meant.
+async fn missing_upstream(read: &Read<'_>, project: &str, policy: &Policy) -> Result<Option<StageName>, StoreError> {
+    for upstream in policy.upstream() {
+        let PolicyTarget { landscape, stages, .. } = policy.stages_of(upstream);
+        if stages.is_empty() && namespace_of(read, project, &landscape).await?.is_none() {
+            return Ok(Some(StageName::new(project, &landscape, "")));
+        }
+        for name in stages {
+            let name = StageName::new(project, &landscape, name);
+            if stage(read, &name).await?.is_none() {
+                return Ok(Some(name));
+            }
+        }
+    }
+    Ok(None)
 }

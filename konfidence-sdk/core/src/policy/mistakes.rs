@@ -11,12 +11,13 @@ use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
 use kube::ResourceExt;
 
 use super::affected::POLICIES_BY_LANDSCAPE;
-use super::load::{Read, policies_of};
+use super::load::{self, Read, policies_of};
 use super::snapshot::Policy;
 use super::{StageName, checks};
 use crate::internal::calendar::Calendar;
-use crate::internal::marks::apps::InGit;
+use crate::internal::marks::apps::{IN_GIT, InGit};
 use crate::internal::marks::{Marked, has_application};
+use crate::internal::versions::Versions;
 use crate::store::{Query, StoreError};
 
 /// Parses the windows of `policy`, and notes its first mistake.
@@ -28,8 +29,57 @@ pub(super) async fn examine(read: &Read<'_>, project: &str, policy: &mut Policy)
     Ok(())
 }
 
+/// Notes a mistake that `policy` has only for some Stages, such as `stage`.
+pub(super) async fn examine_for(
+    read: &Read<'_>,
+    project: &str,
+    stage: &Stage,
+    policy: &mut Policy,
+) -> Result<(), StoreError> {
+    examine_rollout_for(stage, policy);
+    if policy.mistake.is_none() {
+        policy.mistake = waits_for_other_app(read, project, stage, policy).await?;
+    }
+    Ok(())
+}
+
+/// Returns the components of an app's Stage. `None`: it is no app, or has no vector yet.
+fn components(stage: &Stage) -> Option<BTreeSet<String>> {
+    if !stage.has(&IN_GIT) {
+        return None;
+    }
+    let versions = Versions::in_name(&stage.spec.vector)?;
+    Some(versions.iter().map(|(component, _)| component.to_owned()).collect())
+}
+
+/// Finds a `servedIn` that names an app with other components than `stage` has (V130). An app's vector lists all its
+/// components, so that app never serves a vector of `stage`.
+async fn waits_for_other_app(
+    read: &Read<'_>,
+    project: &str,
+    stage: &Stage,
+    policy: &Policy,
+) -> Result<Option<String>, StoreError> {
+    let app = stage.name_any();
+    for upstream in policy.upstream() {
+        if upstream.name.is_empty() || upstream.name == app {
+            continue;
+        }
+        let name = StageName::new(project, &upstream.landscape, &upstream.name);
+        let Some(other) = load::stage(read, &name).await? else { continue };
+        if components(stage).zip(components(&other)).is_some_and(|(own, theirs)| own != theirs) {
+            return Ok(Some(format!(
+                "servedIn names {name}, which is another app and never serves a version of {app}; remove `name`, so that \
+                 each app waits for its own Stage in {}, or take {app} out of the target",
+                upstream.landscape
+            )));
+        }
+    }
+    Ok(None)
+}
+
 /// Notes a mistake that depends on how `stage` is updated (D42). That is known once delivery has reported on it.
-pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
+fn examine_rollout_for(stage: &Stage, policy: &mut Policy) {
     let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
     // While an agent does not act, the conditions are those of the hub.
     let is_by_agent = || condition(conditions, READY).is_some_and(|ready| ready.status != "Unknown");

@@ -319,6 +319,7 @@ impl Expansion<'_> {
             }
         }
         changes.warnings.extend(own.iter().chain(&written).filter_map(|policy| self.missing_target(policy)));
+        changes.warnings.extend(written.iter().filter_map(|policy| self.waits_for_later_stage(policy)));
         for stage in &self.stages {
             if is_read_only(&stage.target) && recorded.get(&stage.to_string()).and_then(named_by).is_some() {
                 changes.loosened.push(format!(
@@ -368,6 +369,21 @@ impl Expansion<'_> {
             }
         }
         sentences.into_iter().collect()
+    }
+
+    /// Returns a sentence if a `servedIn` of `policy` names a stage that gets its versions through the policy's own (V130).
+    fn waits_for_later_stage(&self, policy: &StagePolicy) -> Option<String> {
+        let own = policy.spec.target.landscape.as_str();
+        let source_of =
+            |name: &&str| named_by(&self.apps.environments.iter().find(|stage| stage.name == *name)?.target);
+        let mut awaited = policy.spec.gates.iter().flat_map(|gate| &gate.served_in).map(|it| it.landscape.as_str());
+        let later =
+            awaited.find(|name| std::iter::successors(source_of(name), source_of).any(|source| source == own))?;
+        Some(format!(
+            "the StagePolicy {} lets a version into {own} only after {later} has served it, but {later} gets its versions \
+             through {own}, so the gate never opens; name an earlier stage in `servedIn`",
+            policy.name_any()
+        ))
     }
 
     /// Returns a sentence if `policy` names a stage or an app that the files do not have.
