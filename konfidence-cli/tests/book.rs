@@ -12,12 +12,12 @@ use std::{env, fs, thread};
 use crate::support::{DEADLINE, Dev, PATIENT, eventually, folder, konfidence, run, three_stages};
 use tokio::time::Instant;
 
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Commands that only read. They are repeated until the controllers have caught up with the page.
 const READS: [&str; 5] = ["get", "history", "explain", "status", "preview"];
 
 /// Returns the text of the pages at the root and below `docs`.
-fn pages(folder: &Path) -> Vec<String> {
+pub(crate) fn pages(folder: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for path in fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
         if path.is_dir() && path.starts_with(Path::new(ROOT).join("docs")) {

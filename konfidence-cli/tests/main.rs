@@ -16,5 +16,6 @@ mod kinds;
 mod pipeline;
 mod released;
 mod routing;
+mod schema;
 mod support;
 mod upgrade;

@@ -1,4 +1,4 @@
-//! The JSON schema of `konfidence.yaml`, for both ways of deploying (D1).
+//! The JSON schema of `konfidence.yaml`, for both ways of deploying (D1, V132).
 
 use serde_json::{Value, json};
 
@@ -13,25 +13,29 @@ use crate::git::project::internal::Apps;
 pub fn file_schema() -> Value {
     // Editors know this draft best.
     let mut generator = schemars::generate::SchemaSettings::draft07().into_generator();
-    let through_git = Project::schema(&mut generator).to_value();
-    let with_apps = Apps::schema(&mut generator).to_value();
-    let mut schema = generator.into_root_schema_for::<Config>().to_value();
-    let properties = &mut schema["properties"];
-    let mut pushed = json!({"properties": {"stages": properties["stages"], "components": false, "apps": false}});
-    properties["apps"] = with_apps["properties"]["apps"].clone();
-    for name in ["git", "components"] {
-        properties[name] = through_git["properties"][name].clone();
+    let with_apps = with_short_forms(Apps::schema(&mut generator).to_value());
+    let with_components = with_short_forms(Project::schema(&mut generator).to_value());
+    let mut pushed = with_short_forms(generator.into_root_schema_for::<Config>().to_value());
+    // An editor offers these two keys before the file has chosen its form.
+    let properties = json!({"git": with_apps["properties"]["git"], "apps": with_apps["properties"]["apps"]});
+    let mut schema = json!({
+        "properties": properties,
+        "if": {"required": ["git"]},
+        "then": {"if": {"required": ["apps"]}, "then": with_apps, "else": with_components},
+    });
+    for key in ["$schema", "title", "definitions"] {
+        schema[key] = pushed.as_object_mut().and_then(|pushed| pushed.remove(key)).unwrap_or_default();
     }
-    if let Some(forms) = properties["stages"]["anyOf"].as_array_mut() {
-        forms.extend([&through_git, &with_apps].map(|form| form["properties"]["stages"].clone()));
-    }
-    // A project with apps needs no registry.
-    pushed["required"] = std::mem::replace(&mut schema["required"], json!(["project"]));
-    let [mut through_git, mut with_apps] = [through_git, with_apps];
-    for form in [&mut schema, &mut through_git, &mut with_apps] {
-        form["patternProperties"] = json!({"^x-": {"description": "Ignored. It can hold YAML anchors."}});
-    }
-    let through_git = json!({"if": {"required": ["apps"]}, "then": with_apps, "else": through_git});
-    json_patch::merge(&mut schema, &json!({"if": {"required": ["git"]}, "then": through_git, "else": pushed}));
+    schema["else"] = pushed;
     schema
+}
+
+/// Adds what the reader accepts in every form: keys that begin with `x-`, and stages as a name or as a list.
+fn with_short_forms(mut form: Value) -> Value {
+    form["patternProperties"] = json!({"^x-": {"description": "Ignored. It can hold YAML anchors."}});
+    let stages = form["properties"]["stages"].take();
+    let name = json!({"type": "string"});
+    let list = json!({"type": "array", "items": {"anyOf": [name, stages]}});
+    form["properties"]["stages"] = json!({"description": stages["description"], "anyOf": [stages, list, name]});
+    form
 }

@@ -86,7 +86,7 @@ fn d1_the_file_has_known_fields_and_stages_and_the_reference_names_them() {
 
     let (schema, page) =
         (work.objects("konfidence schema").remove(0), include_str!("../../../../docs/application/reference.md"));
-    for fields in [&schema["properties"], &schema["definitions"]["Stage"]["properties"]] {
+    for fields in [&schema["else"]["properties"], &schema["definitions"]["Stage"]["properties"]] {
         let table = page.lines().filter(|line| line.starts_with("| `")).collect::<String>();
         assert!(fields.as_object().unwrap().keys().all(|name| table.contains(&format!("{name}`"))), "{fields}");
     }

@@ -1,6 +1,5 @@
 //! The short forms of the fields of `konfidence.yaml` (D1).
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -21,13 +20,13 @@ pub(super) enum ShortOr<T> {
     Long(T),
 }
 
-/// The stages by their names, or a list of names.
+/// One name, or several.
 #[derive(JsonSchema)]
 #[schemars(untagged, inline)]
 #[expect(dead_code, reason = "it only describes a schema")]
-pub(super) enum StagesOrNames {
-    Stages(BTreeMap<String, Option<Stage>>),
-    Names(Vec<String>),
+pub(super) enum Names {
+    One(String),
+    Several(Vec<String>),
 }
 
 /// Reads a struct, or the text of its main field.

@@ -20,7 +20,7 @@ use serde_json::{Map, Value};
 
 pub use self::cluster::{Capabilities, ClusterObjects, PodSecurity};
 use self::forms::{
-    ShortOr, StagesOrNames, read_names, read_optional_names, read_short, read_side_by_side, read_stages, write_stages,
+    Names, ShortOr, read_names, read_optional_names, read_short, read_side_by_side, read_stages, write_stages,
 };
 pub use self::from_ci::{CI_VALUES, FromCi};
 pub(crate) use self::from_ci::{Piece, WATCHED_BY_FLUX, pieces};
@@ -65,26 +65,30 @@ pub struct Config {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub manifests: Option<Paths>,
     /// The stages, or their names alone, in the order in which a vector passes them.
-    #[schemars(with = "StagesOrNames")]
+    #[schemars(with = "BTreeMap<String, Option<Stage>>")]
     #[serde(serialize_with = "write_stages", deserialize_with = "read_stages")]
     pub stages: Vec<(String, Stage)>,
     /// The names of the Jobs that have to succeed, one after the other, before new pods start.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub migrations: Vec<String>,
     /// The names of the Deployments that exist once for each vector, so that a new version is verified beside the old one.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_side_by_side")]
     pub side_by_side: Vec<String>,
     /// The names of the workloads that are databases. Absent: those with a claim and the image of a known store.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "read_optional_names")]
+    #[schemars(with = "Option<Names>")]
     pub databases: Option<Vec<String>>,
     /// The rules of the impact that stop no release, by the object as `KIND NAME`. Their findings are shown as waived.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub waivers: BTreeMap<String, Vec<Rule>>,
     /// The names of the Secrets that may reach the registry unencrypted. A push with any other is refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub plain_secrets: Vec<String>,
     /// Objects that migrations or new pods need, as `KIND NAME`. One that does not exist is created before them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub needed_early: Vec<String>,
     /// Who applies the objects outside of a stage's namespace, and a chart's folder `crds`. Absent: `release`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -102,12 +106,14 @@ pub struct Config {
     pub drift_correction: Option<bool>,
     /// Images that are not pinned by digest, as `--image` names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub unpinned: Vec<String>,
     /// The Helm release of Konfidence's controllers, as `NAMESPACE/RELEASE`. Absent: `konfidence-system/konfidence`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installation: Option<String>,
     /// The users who may push besides the account `konfidence-push`, such as the OpenID subjects of CI jobs.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub pushers: Vec<String>,
     /// Whether it is one line of a file that has further stages.
     #[serde(skip)]
@@ -153,6 +159,7 @@ pub struct Stage {
     pub from: Option<String>,
     /// With `from: push`: the users who may push to it besides the account `konfidence-push-STAGE`.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub pushers: Vec<String>,
     /// For a chart: the name of its Helm release, which cannot change later. Absent: `chart.release`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -223,6 +230,7 @@ pub struct Route {
     pub http_listener: Option<String>,
     /// The annotations of the application's Ingress that the route can do without, such as `enable-modsecurity`.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    #[schemars(with = "Option<Names>")]
     pub without: Vec<String>,
 }
 

@@ -27,7 +27,7 @@ struct File {
     git: Repository,
     /// The stages, in the order in which a version passes them.
     #[serde(deserialize_with = "read_stages")]
-    #[schemars(with = "Stages")]
+    #[schemars(with = "BTreeMap<String, Option<AppsStage>>")]
     stages: Vec<(String, AppsStage)>,
     /// With `git`: where the apps have their versions, and what applies them.
     apps: Vec<AppsEntry>,
@@ -35,14 +35,6 @@ struct File {
     installation: Option<String>,
     /// Whether a version waits until a pod has run it in an earlier stage, or for an approval. Absent: yes.
     require_running_pod: Option<bool>,
-}
-
-#[derive(JsonSchema)]
-#[schemars(untagged, inline)]
-#[expect(dead_code, reason = "it only describes a schema")]
-enum Stages {
-    Names(Vec<String>),
-    Settings(BTreeMap<String, Option<AppsStage>>),
 }
 
 stage_entry!(AppsStage {
