@@ -3,10 +3,10 @@
 use konfidence_sdk::git::project::internal::Apps;
 use konfidence_sdk::project::SetupHost;
 use konfidence_sdk::types::policy::StagePolicy;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::has;
-use super::world::{file, ready, story};
+use super::world::{Team, file, ready, story};
 
 const ALL: &str = "approvals: 2, soak: 1h, window: {schedule: '0 9 * * MON-THU', duration: 7h, timeZone: Europe/Berlin}, \
                    checks: [{name: errors, for: 10m, prometheus: {server: main, query: 'e{a=\"${app}\",s=\"${stage}\"}', max: 0.1}}]";
@@ -172,5 +172,82 @@ fn v62_policies_of_people_stay_and_orphans_are_named() {
         has(&shown, "the StagePolicy renamed refers to the stage production");
         has(&shown, "the StagePolicy of-app refers to the app basket in prod");
         assert_eq!(team.all::<StagePolicy>().len(), 3);
+    });
+}
+
+#[test]
+fn v133_a_provider_without_an_api_is_refused() {
+    story(|team| {
+        let with = |provider: &str| file("").replace("git: {", &format!("git: {{provider: {provider}, "));
+        let refusal = team.plan(&with("azure"), |_| ()).err().unwrap().to_string();
+        has(&refusal, "git.provider: Konfidence has no API for \"azure\"");
+        assert!(team.plan(&with("forgejo"), |_| ()).is_ok());
+    });
+}
+
+/// Applies the StagePolicy `own` with one gate, and returns its condition `Ready`.
+fn own_policy(team: &Team<'_>, target: &Value, mut gate: Value) -> String {
+    gate["name"] = "own".into();
+    let policy = json!({
+        "apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy",
+        "metadata": {"namespace": "shop", "name": "own"},
+        "spec": {"target": target, "gates": [gate]},
+    });
+    ready(team.apply(&policy)).unwrap();
+    readiness(team)
+}
+
+fn readiness(team: &Team<'_>) -> String {
+    let policies = team.all::<StagePolicy>();
+    let conditions = policies[0]["status"]["conditions"].as_array().unwrap();
+    let ready = conditions.iter().find(|condition| condition["type"] == "Ready").unwrap();
+    format!("{} {}", ready["reason"], ready["message"])
+}
+
+#[test]
+fn v130_a_served_in_that_can_never_open_is_named() {
+    story(|team| {
+        team.add("pay/prod", "tag: v1");
+        team.set_up("", |_| ());
+        let pay = json!({"landscape": "prod", "stages": ["pay"]});
+        let served_in = |landscape: &str, name: &str| json!({"servedIn": [{"landscape": landscape, "name": name}]});
+        has(
+            &own_policy(team, &pay, served_in("dev", "cart")),
+            "InvalidPolicy\" \"servedIn names dev/cart, which is another app",
+        );
+
+        let namesake = json!({"servedIn": [{"landscape": "dev"}]});
+        has(&own_policy(team, &pay, namesake), "TargetNotFound\" \"Stage dev/pay of servedIn");
+        team.add("pay/dev", "tag: v1");
+        team.set_up("", |_| ());
+        has(&readiness(team), "Enforced");
+
+        own_policy(team, &json!({"landscape": "dev", "stages": ["cart"]}), served_in("prod", "cart"));
+        has(&team.set_up("", |_| ()), "prod gets its versions through dev, so the gate never opens");
+    });
+}
+
+#[test]
+fn v134_pruning_joins_two_apps_and_names_what_they_lose() {
+    story(|team| {
+        team.add("pay/dev", "tag: v2");
+        team.add("pay/prod", "tag: v1");
+        team.set_up("", |_| ());
+        own_policy(team, &json!({"landscape": "prod", "stages": ["pay"]}), json!({"approvals": {"required": 2}}));
+        let joined = |name: &str, prod: &str| {
+            file(prod).replace("{fields: [{file: '{app}/", &format!("{{name: {name}, fields: [{{file: '*/"))
+        };
+        has(&team.plan(&joined("cart", ""), |_| ()).err().unwrap().to_string(), "pass --prune to remove dev/pay");
+
+        let pruning = |file: &str| team.plan(file, |request| request.prunes = true).unwrap();
+        has(&pruning(&joined("all", "approval: false")).loosened_gates().concat(), "no longer wait for an approval");
+        let mut plan = pruning(&joined("cart", ""));
+        assert_eq!(plan.loosened_gates(), ["the StagePolicy own of prod/pay does not cover prod/cart"]);
+        plan.allow_loosening();
+        let head = team.head();
+        ready(team.project.set_up(&plan, team)).unwrap();
+        team.wait();
+        has(&team.status(), "cart | v1 | v1 |\ncart/pay | v2 | v1 → v2 waits for approval |");
+        assert_eq!(team.head(), head);
     });
 }

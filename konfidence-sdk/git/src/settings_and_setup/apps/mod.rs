@@ -37,7 +37,7 @@ pub use examination::Examination;
 pub use expansion::{AppStage, Expansion};
 pub use grants::{AUTO_JOIN, GIT_SETUP, SetupRecord, observer_role, refresh_role};
 pub use matching::{Recorded, Search};
-pub use objects::{Changes, flow_of, recorded, some_of};
+pub use objects::{Changes, Handover, flow_of, recorded, some_of};
 pub use policies::{FROM_FILE, GateChanges, PolicyChange, policy_of};
 pub use proposal::{Proposal, ProposedStage, Survey};
 pub use survey::history::History;

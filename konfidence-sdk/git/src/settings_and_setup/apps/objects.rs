@@ -7,7 +7,7 @@ use konfidence_sdk_core::internal::stages::is_of_app;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::git::GitTarget;
+use konfidence_types::git::{GitField, GitTarget};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -38,6 +38,8 @@ pub struct Changes {
     pub changed: Vec<String>,
     /// Those that the files no longer have.
     pub gone: BTreeMap<String, Key<Stage>>,
+    /// The Stages that pass one of their fields on to another Stage, as when two apps become one.
+    pub handovers: Vec<Handover>,
     /// Those whose files have a fault.
     pub broken: Vec<String>,
     /// A sentence about each version that waits under rules that change.
@@ -46,7 +48,28 @@ pub struct Changes {
     pub(super) kept: Vec<GitTarget>,
 }
 
+/// A Stage, and another one of its project that takes its place, wholly or in part.
+#[derive(Clone)]
+pub struct Handover {
+    /// The stored Stage, as `STAGE/APP`.
+    pub from: String,
+    /// Its key.
+    pub key: Key<Stage>,
+    /// The other one, as `STAGE/APP`.
+    pub to: String,
+}
+
 impl Changes {
+    /// Refuses to keep a Stage that is gone from the files, if another one would then write the same field.
+    pub fn require_pruning(&self) -> Result<(), String> {
+        match self.handovers.iter().find(|handover| self.gone.contains_key(&handover.from)) {
+            Some(Handover { from, to, .. }) => {
+                Err(format!("{to} would write a field that {from} still writes; pass --prune to remove {from}"))
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Returns a sentence about each sort of difference, for a user who is not running the set-up.
     pub fn differences(&self) -> Vec<String> {
         let gone = self.gone.keys().cloned().collect::<Vec<_>>();
@@ -74,11 +97,17 @@ pub fn some_of(names: &[String]) -> String {
     }
 }
 
+/// Returns the refusal of a field that the Stage `key` writes. It has a `name` if it belongs to the same project.
+fn already_written(name: Option<&str>, key: &Key<Stage>, field: &GitField) -> String {
+    let owner = name.map_or(format!("another project's Stage in the namespace {}", key.namespace()), str::to_owned);
+    format!("{owner} already writes the field `{}`; run `konfidence detach` for that Stage first", fields::key(field))
+}
+
 impl Expansion<'_> {
     /// Compares the files with the `live` targets of any projects. `landscapes` has the project's own, by their namespaces.
     ///
     /// # Errors
-    /// If another project writes one of the fields, or two stages would rest on one object.
+    /// If another project or an app with broken files writes one of the fields, or two stages would rest on one object.
     pub fn changes(&self, live: &[DeploymentTarget], landscapes: &BTreeMap<String, String>) -> Result<Changes, String> {
         self.require_own_objects()?;
         let mut wanted: BTreeMap<_, _> = self.stages.iter().map(|stage| (stage.to_string(), &stage.target)).collect();
@@ -95,25 +124,31 @@ impl Expansion<'_> {
                      run `konfidence detach stage/{landscape}` first"
                 ));
             }
-            if let Some((name, own)) = name.as_ref().and_then(|name| wanted.remove_entry(name)) {
+            let own = name.as_ref().and_then(|name| wanted.remove(name));
+            let is_broken = own.is_none() && self.faulty.contains(key.name());
+            let keeps_fields = own.is_some_and(|own| own.fields == target.fields);
+            if !keeps_fields && target.fields.iter().any(|field| files.contains(&field.file)) {
+                for stage in self.stages.iter().filter(|stage| Some(stage.to_string()) != name) {
+                    let Some(field) = access::shared_field(&stage.target, target) else { continue };
+                    match &name {
+                        Some(from) if !is_broken => {
+                            let to = stage.to_string();
+                            changes.handovers.push(Handover { from: from.clone(), key: key.clone(), to });
+                        }
+                        _ => return Err(already_written(name.as_deref(), &key, field)),
+                    }
+                }
+            }
+            let Some(name) = name else { continue };
+            if let Some(own) = own {
                 changes.changed.extend((own != target).then_some(name));
                 continue;
             }
-            let has_same_file = target.fields.iter().any(|field| files.contains(&field.file));
-            if let Some(field) =
-                self.stages.iter().take_while(|_| has_same_file).find_map(|it| access::shared_field(&it.target, target))
-            {
-                let owner = name.unwrap_or(format!("another project's Stage in the namespace {}", key.namespace()));
-                return Err(format!(
-                    "{owner} already writes the field `{}`; run `konfidence detach` for that Stage first",
-                    fields::key(field)
-                ));
-            }
-            changes.kept.extend(landscape.map(|_| target.clone()));
-            if self.faulty.contains(key.name()) {
-                changes.broken.extend(name);
+            changes.kept.push(target.clone());
+            if is_broken {
+                changes.broken.push(name);
             } else {
-                changes.gone.extend(name.map(|name| (name, key)));
+                changes.gone.insert(name, key);
             }
         }
         changes.new = wanted.into_keys().collect();

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_types::policy::StagePolicy;
 use serde_json::json;
 
+use super::handovers::with_predecessors;
 use super::{AppWrites, Predecessor, SetupPlan, SetupRequest, Writes, summary};
 use crate::git::project::internal::{
-    Apps, Changes, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded,
-    remarks_on_host, secret_with, some_of,
+    Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
+    secret_with, some_of,
 };
 use crate::git::project::{Project as ProjectFile, credentials};
 use crate::policy::internal::mistake_in_check;
@@ -20,7 +20,7 @@ use crate::project::git::apps::PlannedStage;
 use crate::project::git::{PACE, Patience, SetupHost};
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::store::{Key, Namespace, ObjectStore, Query, StoreError};
+use crate::store::{Key, Namespace, ObjectStore, Query};
 
 pub(super) fn refused(why: impl std::fmt::Display) -> PushesError {
     PushesError::Refused(format!("{why}; nothing was changed"))
@@ -48,9 +48,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 
         let expansion = Box::pin(find_apps(&apps, request, &secret, &record, &recorded, host)).await?;
         let changes = Box::pin(self.compare_apps(&expansion)).await?;
+        if !request.prunes {
+            changes.require_pruning().map_err(refused)?;
+        }
         let policies = entry.store.list_live(&Query::<StagePolicy>::within(&self.name)).await?.items;
-        let mut gates = expansion.gate_changes(&policies, &recorded, request.prunes).map_err(refused)?;
-        gates.loosened.extend(entry.lost_by_rename(&changes, &policies).await?);
+        let inherited = with_predecessors(&recorded, &changes);
+        let mut gates = expansion.gate_changes(&policies, &inherited, request.prunes).map_err(refused)?;
+        gates.loosened.extend(entry.lost_by_handovers(&changes, &policies).await?);
         let examination = entry.examine_clusters(&expansion, request, &secret, host).await?;
 
         let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
@@ -139,6 +143,7 @@ fn parse(file: &str, project: &str) -> Result<Apps, String> {
     let apps =
         Apps::parse(file).ok_or("konfidence.yaml has no `apps` key; run `konfidence init` for suggestions")??;
     apps.validate_checks(mistake_in_check)?;
+    apps.project.require_known_provider(file)?;
     if apps.project.name != project {
         let other = &apps.project.name;
         return Err(format!(
@@ -201,32 +206,6 @@ impl Entry<'_> {
             last.iter().try_for_each(|live| file.require_own(live)).map_err(refused)?;
         }
         Ok(last)
-    }
-
-    /// Returns a sentence about each freeze and each failure of a Stage that goes while another one comes, as in a rename.
-    async fn lost_by_rename(
-        &self,
-        changes: &Changes,
-        policies: &[Arc<StagePolicy>],
-    ) -> Result<Vec<String>, StoreError> {
-        let mut lost = Vec::new();
-        for (name, key) in &changes.gone {
-            let Some((stage, app)) = name.split_once('/') else { continue };
-            let mut new = changes.new.iter().filter_map(|new| new.split_once('/'));
-            let Some((new_stage, new_app)) = new.find(|new| new.0 == stage || new.1 == app) else { continue };
-            let freezes =
-                policies.iter().filter(|it| !it.spec.lifted && it.spec.gates.iter().any(|gate| gate.freeze.is_some()));
-            let mut targets = freezes.map(|policy| &policy.spec.target);
-            if targets.any(|target| target.covers(stage, app) && !target.covers(new_stage, new_app)) {
-                lost.push(format!("the freeze of {name} does not cover the new {new_stage}/{new_app}"));
-            }
-            let ledger = self.store.get_live(key).await?.map(|gone| Ledger::of(&*gone)).unwrap_or_default();
-            let failure = ledger.failures.first();
-            lost.extend(
-                failure.map(|it| format!("the new {new_stage}/{new_app} does not know what {name} does: {it}")),
-            );
-        }
-        Ok(lost)
     }
 
     /// Returns the last set-up's choices with those of `request`.

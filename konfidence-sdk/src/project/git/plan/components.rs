@@ -41,6 +41,7 @@ impl<S: ReleaseStore + GitStore + Clone + 'static> Project<S> {
     pub async fn plan_setup_of_components(&self, request: &SetupRequest) -> Result<SetupPlan, ProjectError> {
         let file = ProjectFile::parse(&request.file).unwrap_or(Err("konfidence.yaml has no `git` key".into()));
         let file = file.map_err(PushesError::Invalid)?;
+        file.require_known_provider(&request.file).map_err(PushesError::Invalid)?;
         let file = if request.hides_pods { file.without_pods() } else { file };
         let (entry, git) = (self.entry(false), &*request.git);
         let secret: Secret = self.secret(&file, &file.stages[0].target.url, request).await?;

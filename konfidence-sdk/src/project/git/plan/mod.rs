@@ -1,10 +1,11 @@
 //! The set-up of a project, in two steps: a plan that changes nothing, and the writes that carry it out.
 //!
 //! For a project with `apps`, `checks` makes the plan, `summary` describes it, and `writes` applies it. `components` does all
-//! that for the other form.
+//! that for the other form. `handovers` finds the protections that an app would lose with its name.
 
 mod checks;
 mod components;
+mod handovers;
 mod summary;
 mod writes;
 
@@ -122,6 +123,14 @@ impl SetupPlan {
         match &self.writes {
             Writes::Apps(writes) => &writes.gates.loosened,
             Writes::Components(writes) => &writes.gates.loosened,
+        }
+    }
+
+    /// Returns the number of Stages that the project's files define.
+    pub fn stage_count(&self) -> usize {
+        match &self.writes {
+            Writes::Apps(writes) => writes.stages.len(),
+            Writes::Components(writes) => writes.file.stages.len(),
         }
     }
 
