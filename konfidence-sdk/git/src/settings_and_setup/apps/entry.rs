@@ -19,7 +19,7 @@ pub(super) const STAGE: &str = "{stage}";
 /// A `*` whose text becomes the beginning of the app's name.
 pub(super) const GROUP: &str = "{group}";
 
-#[derive(Default, Deserialize, JsonSchema)]
+#[derive(Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct AppsEntry {
     /// The name of its one app. Absent: each name that `{app}` stands for in its files.
@@ -51,7 +51,7 @@ pub(super) struct AppsEntry {
     pub(super) stage_specific: Vec<String>,
 }
 
-#[derive(Default, Deserialize, JsonSchema)]
+#[derive(Clone, Default, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub(super) struct Objects(
     #[serde(deserialize_with = "read_names")]
@@ -159,6 +159,14 @@ impl FieldPattern {
 }
 
 impl AppsEntry {
+    /// Takes an app out of proposed `entries`, of which only the first may have no name.
+    pub(super) fn leave_out(entries: &mut Vec<Self>, app: &str) {
+        match entries.iter().position(|entry| entry.name.as_deref() == Some(app)) {
+            Some(own) => _ = entries.remove(own),
+            None => entries[0].except.push(app.into()),
+        }
+    }
+
     /// Returns the pattern of a field's files in one stage.
     pub(super) fn files_of(&self, field: &FieldPattern, stage: &str) -> String {
         fill(&field.file_for(stage).replace(GROUP, "*"), self.name.as_deref().unwrap_or(APP), stage)

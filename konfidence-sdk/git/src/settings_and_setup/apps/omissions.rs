@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use konfidence_sdk_base::list;
 
+use super::survey::history::is_floating;
 use super::{Expansion, Tree};
 use crate::access::is_read_only;
 use crate::{fields, glob};
@@ -26,6 +27,27 @@ pub(super) fn of_read_only(expansion: &Expansion<'_>, trees: &[&Tree]) -> Option
              one of their versions for another update tool: {}; to have Konfidence promote an app, remove its \
              comments, or take the marked versions out of its `fields`",
             list(&read_only, ", ")
+        )
+    })
+}
+
+/// Returns a sentence about the components that have a tag such as `latest` in all stages, so that git never changes (V66).
+pub(super) fn of_floating_tags(expansion: &Expansion<'_>) -> Option<String> {
+    let mut floating = Vec::new();
+    for stages in expansion.stages.chunk_by(|one, other| one.app == other.app).filter(|stages| stages.len() > 1) {
+        let app = &stages[0].app;
+        for (component, version) in &stages[0].versions {
+            let mut versions = stages.iter().filter_map(|stage| stage.versions.get(component));
+            if versions.all(|version| is_floating(&version.to_string())) {
+                floating.push(format!("{component}:{version} in the app {app}"));
+            }
+        }
+    }
+    (!floating.is_empty()).then(|| {
+        format!(
+            "each new build of these reaches all stages without passing a gate, because every stage has a floating \
+             tag: {}; give each build a tag of its own, or pin its digest",
+            list(&floating, ", ")
         )
     })
 }
@@ -68,6 +90,12 @@ pub(super) fn of(expansion: &Expansion<'_>, trees: &[&Tree]) -> Vec<String> {
                 .filter(|name| !is_known(name))
                 .map(|name| format!("the key {name} in `names` matches no app; write it as APP or STAGE/APP")),
         );
+        let with_own_files: BTreeSet<_> = entry.fields.iter().flat_map(|field| field.file_in.keys()).collect();
+        for name in with_own_files {
+            if apps.environments.iter().all(|stage| stage.name != *name) {
+                remarks.push(format!("the key {name} in `fileIn` matches no stage; fix or remove it"));
+            }
+        }
         if entry.except.is_empty() {
             continue;
         }

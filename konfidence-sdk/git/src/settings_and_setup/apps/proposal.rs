@@ -9,7 +9,8 @@ use super::survey::builds::Verdict;
 use super::survey::coverage;
 use super::survey::entries::Draft;
 use super::survey::replay::Replay;
-use super::{Apps, History, Tree, omissions};
+use super::survey::turns::Split;
+use super::{Apps, Expansion, History, Tree, omissions};
 use crate::fields::discover::plain_name;
 use crate::settings_and_setup::Appliers;
 use crate::settings_and_setup::proposal::{REQUIRE_RUNNING_POD, git_line, scalar};
@@ -129,20 +130,45 @@ impl Survey {
     /// Proposes the file for the versions in the files of `pattern`, or returns why there are none.
     pub fn propose(&self, pattern: &str, stages: &[ProposedStage]) -> Result<Proposal, String> {
         let _parsed = fields::parsed::keep();
-        let Draft { mut entries, mut notes, warnings: guesses } = self.draft(pattern, stages)?;
-        notes.extend(spell_out(&mut entries, stages)?);
-        let apps = Apps::parse(&self.text(stages, &entries)).ok_or("no app was found")??;
+        let mut draft = self.draft(pattern, stages)?;
+        draft.notes.extend(spell_out(&mut draft.entries, stages)?);
+        self.examine(draft, stages)
+    }
+
+    fn apps(&self, stages: &[ProposedStage], entries: &[AppsEntry]) -> Result<Apps, String> {
+        Apps::parse(&self.text(stages, entries)).ok_or("no app was found")?
+    }
+
+    /// Returns whether `entries` match all the fields of `expansion`. A split fails at that if a field's form differs
+    /// between the stages, or if a new name is taken.
+    fn has_same_fields(&self, entries: &[AppsEntry], stages: &[ProposedStage], expansion: &Expansion<'_>) -> bool {
+        let keys = |expansion: &Expansion<'_>| -> BTreeSet<_> {
+            expansion.stages.iter().flat_map(|stage| &stage.target.fields).map(fields::key).collect()
+        };
+        let Ok(apps) = self.apps(stages, entries) else { return false };
+        apps.find_in(&vec![&self.tree; stages.len()]).is_ok_and(|other| keys(&other) == keys(expansion))
+    }
+
+    /// Holds a draft against the files and the history, and returns the proposal that remains.
+    fn examine(&self, draft: Draft, stages: &[ProposedStage]) -> Result<Proposal, String> {
+        let Draft { mut entries, mut notes, note_on_one_app, warnings: guesses } = draft;
+        let apps = self.apps(stages, &entries)?;
         let trees = vec![&self.tree; stages.len()];
         let mut expansion = apps.find_in(&trees)?;
+        if let Some(split) = Split::of(&expansion, &entries, &self.tree.files, &self.history)
+            && self.has_same_fields(&split.entries, stages, &expansion)
+        {
+            notes.extend(split.notes);
+            let draft = Draft { entries: split.entries, notes, note_on_one_app: None, warnings: guesses };
+            return self.examine(draft, stages);
+        }
+        notes.splice(..0, note_on_one_app);
         let Verdict { left_out, promotions, mut warnings } = Verdict::of(&expansion, &self.history);
         let replay = Replay::of(&expansion.stages, &left_out, stages, self);
         let uncovered = coverage::of_commits(&expansion.stages, &self.tree.files, &self.history);
         expansion.stages.retain(|stage| !left_out.contains(&stage.app));
-        for app in left_out {
-            match entries.iter().position(|entry| entry.name.as_ref() == Some(&app)) {
-                Some(own) => _ = entries.remove(own),
-                None => entries[0].except.push(app),
-            }
+        for app in &left_out {
+            AppsEntry::leave_out(&mut entries, app);
         }
         // An entry that matches nothing would be refused.
         let is_named = |app: &String| entries.iter().any(|entry| entry.name.as_ref() == Some(app));
@@ -155,6 +181,7 @@ impl Survey {
             warnings.extend(guesses);
             warnings.extend(omissions::of_read_only(&expansion, &trees));
             warnings.extend(omissions::of_own_versions(&expansion));
+            warnings.extend(omissions::of_floating_tags(&expansion));
             warnings.extend(replay.warnings);
             warnings.extend(coverage::of_generated_files(&expansion.stages, &self.tree.files));
             warnings.extend(uncovered);

@@ -175,7 +175,8 @@ impl Verdict {
             stages.iter().flat_map(|stage| stage.versions.values()).map(ToString::to_string).collect();
         if tags.iter().all(|tag| is_floating(tag)) {
             return Err(format!(
-                "all stages of the app use a floating tag (`{}`), which identifies no particular build",
+                "all stages of the app use a floating tag (`{}`), so each new build reaches all of them without \
+                 passing a gate; give each build a tag of its own, or pin its digest",
                 Vec::from_iter(tags).join("` or `")
             ));
         }

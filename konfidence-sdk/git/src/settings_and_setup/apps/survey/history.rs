@@ -29,6 +29,8 @@ pub(super) struct Edit {
 pub struct History {
     /// By file, the newest first.
     pub(super) edits: BTreeMap<String, Vec<Edit>>,
+    /// The same for all values that could be a version, whatever their keys and shapes. Only the replay can tell.
+    pub(super) possible_edits: BTreeMap<String, Vec<Edit>>,
     /// The id and the Unix time of each commit, the newest first.
     commits: Vec<(String, i64)>,
 }
@@ -45,12 +47,19 @@ pub(super) fn bare(value: &str) -> &str {
 }
 
 /// Returns whether a tag is a word such as `latest` or `main`, which names no particular build.
-pub(super) fn is_floating(tag: &str) -> bool {
+pub(crate) fn is_floating(tag: &str) -> bool {
     !tag.contains(char::is_numeric) && !is_hash(tag)
 }
 
 fn is_hash(text: &str) -> bool {
     text.len() >= 7 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) && text.contains(char::is_alphabetic)
+}
+
+/// Returns whether `value` is an image with a tag or a digest. Without a slash, it could also be a host with a port.
+pub(super) fn is_image(value: &str) -> bool {
+    let Some((repository, name)) = value.rsplit_once('/') else { return false };
+    let is_plain = repository.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9') || b"./_-:".contains(&byte));
+    is_plain && repository.starts_with(char::is_alphanumeric) && !value.contains("://") && name.contains(':')
 }
 
 /// Returns the version in `value`, if its key or its shape suggests that it has one.
@@ -61,12 +70,25 @@ pub(super) fn version_in<'a>(key: &str, value: &'a str) -> Option<&'a str> {
     }
     let release = version.trim_start_matches('v').split(['-', '+']).next().unwrap_or_default();
     let is_semver = release.split('.').all(|part| part.parse::<u64>().is_ok()) && release.split('.').count() == 3;
-    let is_version = is_semver || is_version_key(key) || value.contains("ref=") || version.split('-').any(is_hash);
-    is_version.then_some(version)
+    let has_known_shape = is_semver || is_image(value) || value.contains("ref=") || version.split('-').any(is_hash);
+    (has_known_shape || is_version_key(key)).then_some(version)
 }
 
-/// Returns the keys and versions in a line of YAML, JSON or `KEY=VALUE`. An item of a list has an empty key.
+/// Returns the keys and versions in a line.
 pub(crate) fn versions_in_line(line: &str) -> impl Iterator<Item = (&str, &str)> {
+    values_in_line(line).filter_map(|(key, value)| Some((key, version_in(key, value)?)))
+}
+
+/// Returns those, and each further value of one word that has a digit, such as `83` or `r12`.
+pub(super) fn possible_versions_in_line(line: &str) -> impl Iterator<Item = (&str, &str)> {
+    values_in_line(line).filter_map(|(key, value)| {
+        let is_numbered = !value.contains(' ') && bare(value).contains(char::is_numeric);
+        (is_numbered || version_in(key, value).is_some()).then_some((key, bare(value)))
+    })
+}
+
+/// Returns the keys and values in a line of YAML, JSON or `KEY=VALUE`. An item of a list has an empty key.
+fn values_in_line(line: &str) -> impl Iterator<Item = (&str, &str)> {
     let code = if line.len() > 500 { "" } else { line.split('#').next().unwrap_or_default().trim_ascii() };
     code.split([',', '{', '}']).filter_map(|part| {
         let (key, value) = match part.split_once(": ") {
@@ -77,8 +99,26 @@ pub(crate) fn versions_in_line(line: &str) -> impl Iterator<Item = (&str, &str)>
         let [key, value] = [key, value].map(|text| text.trim_matches([' ', '\t', '-', '"', '\'']));
         // The value may follow an anchor.
         let value = if value.starts_with('&') { value.rsplit([' ', '"', '\'']).next()? } else { value };
-        Some((key, version_in(key, value)?))
+        Some((key, value))
     })
+}
+
+/// Returns the edits in the `lines` of one hunk. `read` finds the keys and versions in a line.
+fn edits_in<'a, I>(lines: &[&'a str], age: usize, read: fn(&'a str) -> I) -> Vec<Edit>
+where
+    I: Iterator<Item = (&'a str, &'a str)>,
+{
+    let side = |sign: char| lines.iter().copied().filter_map(move |line| line.strip_prefix(sign)).flat_map(read);
+    let mut removed: Vec<_> = side('-').collect();
+    let mut edits = Vec::new();
+    for (key, new) in side('+') {
+        let Some(position) = removed.iter().position(|(other, _)| *other == key) else { continue };
+        let (_, old) = removed.remove(position);
+        if old != new {
+            edits.push(Edit { age, key: key.into(), old: old.into(), new: new.into() });
+        }
+    }
+    edits
 }
 
 /// Returns the key that the line of a field has. `None`: it may have any.
@@ -114,15 +154,11 @@ impl History {
     }
 
     fn add_hunk(&mut self, file: &str, age: usize, lines: &[&str]) {
-        let side = |sign| lines.iter().filter_map(move |line| line.strip_prefix(sign)).flat_map(versions_in_line);
-        let mut removed: Vec<_> = side('-').collect();
-        for (key, new) in side('+') {
-            let Some(position) = removed.iter().position(|(other, _)| *other == key) else { continue };
-            let (_, old) = removed.remove(position);
-            if old != new {
-                let edit = Edit { age, key: key.into(), old: old.into(), new: new.into() };
-                self.edits.entry(file.into()).or_default().push(edit);
-            }
+        for edit in edits_in(lines, age, versions_in_line) {
+            self.edits.entry(file.into()).or_default().push(edit);
+        }
+        for edit in edits_in(lines, age, possible_versions_in_line) {
+            self.possible_edits.entry(file.into()).or_default().push(edit);
         }
     }
 
@@ -225,6 +261,8 @@ mod tests {
             ("- https://h.io/o/web?ref=v3&timeout=9", Some(("", "v3"))),
             ("WEB=sha-4f2a9c1", Some(("WEB", "sha-4f2a9c1"))),
             ("  \"web\": \"1.2.3\",", Some(("web", "1.2.3"))),
+            ("sorter: r.io:5000/sorter:v12", Some(("sorter", "v12"))),
+            ("url: http://cart:8080", None),
             ("apiVersion: v1", None),
             ("replicas: 3", None),
             ("address: 10.0.0.1", None),

@@ -10,6 +10,7 @@
 //! | `pins`, `entries` | the values that pin a version, and the entries of `apps` for one pattern |
 //! | `builds` | the apps that have nothing to promote |
 //! | `replay`, `splitting` | where the team's own releases differ from what the proposed file would do, and the entries that split an app |
+//! | `turns` | the images of one app that the team releases separately |
 //! | `coverage` | the generated files, and the commits that no field covers |
 
 pub(super) mod builds;
@@ -17,10 +18,11 @@ pub(super) mod coverage;
 pub(super) mod entries;
 pub(super) mod history;
 pub(super) mod layouts;
-mod pins;
+pub(super) mod pins;
 pub(super) mod replay;
 mod siblings;
 mod splitting;
 mod stages;
 #[cfg(test)]
 mod tests;
+pub(super) mod turns;

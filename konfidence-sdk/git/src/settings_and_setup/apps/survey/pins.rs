@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use konfidence_sdk_base::list;
 use konfidence_types::git::GitField;
 
-use super::history::{Edit, History, bare, is_floating, is_version_key, version_in};
+use super::history::{Edit, History, bare, is_floating, is_image, is_version_key, version_in};
 use super::stages::MIN_CHANGES;
 use crate::fields::discover::{Scalar, discover_all, form_of};
 use crate::fields::path::{self, Segment};
@@ -31,7 +31,10 @@ fn unusual_field(file: &str, scalar: &Scalar) -> Option<GitField> {
     let Scalar { path, key, value } = scalar;
     version_in(key, value).filter(|version| !is_floating(version))?;
     let is_chart = path.to_lowercase().contains("chart") || key == "targetRevision";
-    let form = match value.find([':', '@']).filter(|_| !value.starts_with("sha256:")) {
+    // The colon before a registry's port separates no tag.
+    let name = value.rfind('/').unwrap_or(0);
+    let separator = value[name..].find([':', '@']).map(|end| name + end);
+    let form = match separator.filter(|_| !value.starts_with("sha256:")) {
         Some(end) => format!("{}{}", &value[..=end], form_of(&value[end + 1..])),
         None if is_chart => "{version}".into(),
         None => form_of(value).into(),
@@ -69,14 +72,14 @@ pub(super) fn pins_in<'a>(file: &str, text: &str, history: &'a History) -> Vec<P
 /// Keeps the pins of one app that become fields.
 ///
 /// A release is confirmed only when the cluster shows each of its versions (V15), and a copy in an environment variable never
-/// shows there. So an unusual key counts only where no usual one does the job.
+/// shows there. So an unusual key counts only where no usual one does the job, or if it has an image that the team releases.
 pub(super) fn keep_promotable(pins: &mut Vec<Pin<'_>>) {
     let has_usual = pins.iter().any(|pin| pin.is_usual);
     let usual_ones_change = pins.iter().any(|pin| pin.is_usual && !pin.edits.is_empty());
     let likely = pins.iter().filter(|pin| {
         let path = pin.field.path.as_deref().unwrap_or_default().to_lowercase();
         let is_likely = if has_usual {
-            !usual_ones_change && pin.edits.len() >= MIN_CHANGES
+            (!usual_ones_change && pin.edits.len() >= MIN_CHANGES) || (pin.is_deployed_image() && pin.edits.len() > 1)
         } else {
             let is_plain_version = is_version_key(&path) && !path.contains('.') && version_in("", &pin.value).is_some();
             pin.edits.len() > 1 || path.ends_with("tag") || is_plain_version
@@ -87,7 +90,27 @@ pub(super) fn keep_promotable(pins: &mut Vec<Pin<'_>>) {
     pins.retain(|pin| pin.is_usual || paths.contains(&pin.exact_path));
 }
 
+/// Returns the paths of the values in a file that have this key and this version. Where the file is no YAML, returns the key.
+pub(crate) fn paths_of(file: &str, text: &str, key: &str, version: &str) -> Vec<String> {
+    let key = if key.is_empty() { "ref" } else { key };
+    let (_, scalars) = discover_all("", file, text);
+    let own = scalars.into_iter().filter(|scalar| scalar.key == key && bare(&scalar.value) == version);
+    let paths: Vec<_> = own.map(|scalar| scalar.path).collect();
+    if paths.is_empty() { vec![key.into()] } else { paths }
+}
+
 impl Pin<'_> {
+    /// Returns whether it is an image that a workload is likely to run, and no setting that a program reads.
+    fn is_deployed_image(&self) -> bool {
+        let keys = path::keys(self.field.path.as_deref().unwrap_or_default());
+        let is_variable = keys.last().is_some_and(|key| !key.contains(char::is_lowercase));
+        let is_setting = keys
+            .iter()
+            .map(|key| key.to_lowercase())
+            .any(|key| ["env", "envvars", "config", "configmap"].iter().any(|end| key.ends_with(end)) || key == "data");
+        is_image(&self.value) && !is_variable && !is_setting
+    }
+
     /// Assigns it to a stage. Returns `false` if stages are keys of the file, and it is not below this stage's key.
     pub(super) fn assign(&mut self, app: Option<&str>, stage: &str, stages_are_keys: bool) -> bool {
         self.stage = stage.into();

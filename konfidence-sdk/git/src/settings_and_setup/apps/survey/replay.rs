@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use konfidence_sdk_base::first_of;
 
 use super::builds::flows;
-use super::history::{Edit, History, bare, key_of, versions_in_line};
+use super::history::{Edit, History, bare, key_of, possible_versions_in_line};
+use super::pins::paths_of;
 use super::siblings::may_be_deployed;
-use super::splitting;
 use super::stages::rank;
+use super::{splitting, turns};
 use crate::fields::{self, discover::plain_name};
-use crate::glob::{APP, replace_word};
+use crate::glob::{APP, has_word, replace_word};
 use crate::settings_and_setup::apps::entry::STAGE;
 use crate::settings_and_setup::apps::{AppStage, ProposedStage, Survey};
 
@@ -30,7 +31,7 @@ enum Cause {
     SomeFields,
     OwnBuild,
     BothStages,
-    /// A key that is no field, with its file. Both have placeholders.
+    /// The path of a value that is no field, with its file. Both have placeholders.
     Missing(String, String),
 }
 
@@ -62,6 +63,25 @@ impl<'a> Track<'a> {
 
     fn edit(&self, age: usize) -> Option<&'a Edit> {
         self.edits.iter().copied().find(|edit| edit.age == age)
+    }
+}
+
+/// Returns whether a key in `path` names `stage`.
+fn is_below(path: &str, stage: &str) -> bool {
+    fields::path::keys(path).iter().any(|key| has_word(key, stage))
+}
+
+/// An edit of a value that still exists, and that is no field.
+struct OtherEdit<'a> {
+    file: &'a str,
+    edit: &'a Edit,
+    /// What the value is today.
+    present: &'a str,
+}
+
+impl OtherEdit<'_> {
+    fn paths(&self, survey: &Survey) -> Vec<String> {
+        paths_of(self.file, &survey.tree.files[self.file], &self.edit.key, self.present)
     }
 }
 
@@ -112,21 +132,39 @@ impl Flow<'_> {
         (!is_whole && !took_all).then_some(Cause::SomeFields)
     }
 
-    /// Returns whether `edit`, which is in no field, has given a key in this stage a value from the source.
-    fn takes_from_source(&self, file: &str, edit: &Edit, survey: &Survey) -> bool {
+    /// Returns whether an edit has given a key in this stage a value from the source.
+    fn takes_from_source(&self, other: &OtherEdit<'_>, survey: &Survey) -> bool {
+        let OtherEdit { file, edit, .. } = *other;
         let [stage, source] = self.names;
-        let (other_file, other_key) = (replace_word(file, stage, source), replace_word(&edit.key, stage, source));
-        let earlier = survey.history.of_file(&other_file).iter().filter(|other| other.key == other_key);
-        let mut earlier =
-            earlier.filter(|other| (other.age > edit.age && other.new == edit.new) || other.old == edit.new);
-        let text = survey.tree.files.get(&other_file).map_or("", String::as_str);
-        let is_joint = survey.history.of_file(&other_file).iter().any(|it| it.age == edit.age && it.new == edit.new);
-        let has_it = || text.lines().flat_map(versions_in_line).any(|found| found == (&*other_key, &*edit.new));
+        let (source_file, source_key) = (replace_word(file, stage, source), replace_word(&edit.key, stage, source));
+        let in_source = || survey.history.possible_edits.get(&source_file).into_iter().flatten();
+        let of_key = || in_source().filter(|it| it.key == source_key);
+        let got_it_earlier = of_key().any(|it| it.age > edit.age && it.new == edit.new);
         let is_copy = self.own.iter().any(|track| track.edit(edit.age).is_some_and(|own| own.new == edit.new));
-        if other_file == file && other_key == edit.key {
-            return is_copy && (rank(file).is_none() || self.own.iter().any(|track| track.file == file));
+        if source_file == file && source_key == edit.key {
+            let is_own_file = self.own.iter().any(|track| track.file == file);
+            let is_below_stage = || other.paths(survey).iter().any(|path| is_below(path, stage));
+            return (is_copy && (rank(file).is_none() || is_own_file))
+                || (is_own_file && got_it_earlier && is_below_stage());
         }
-        is_copy || earlier.next().is_some() || (!is_joint && has_it())
+        let has_left_it = of_key().any(|it| it.old == edit.new);
+        let is_joint = in_source().any(|it| it.age == edit.age && it.new == edit.new);
+        let text = survey.tree.files.get(&source_file).map_or("", String::as_str);
+        let has_it =
+            || text.lines().flat_map(possible_versions_in_line).any(|found| found == (&*source_key, &*edit.new));
+        is_copy || got_it_earlier || has_left_it || (!is_joint && has_it())
+    }
+
+    /// Returns a cause for each value outside the fields that a release has taken from the source.
+    fn missing(&self, edits: &[OtherEdit<'_>], survey: &Survey) -> BTreeSet<Cause> {
+        let mut causes = BTreeSet::new();
+        for edit in edits.iter().filter(|edit| self.takes_from_source(edit, survey)) {
+            // Where the stages share a file, the source's key may have the same value today.
+            for path in edit.paths(survey).iter().filter(|path| !is_below(path, self.names[1])) {
+                causes.insert(Cause::Missing(self.with_placeholders(path), self.with_placeholders(edit.file)));
+            }
+        }
+        causes
     }
 
     fn warning(&self, cause: &Cause, apps: &BTreeSet<&str>, commit: &str) -> String {
@@ -134,9 +172,8 @@ impl Flow<'_> {
         match cause {
             Cause::SomeFields => format!(
                 "{apps} seems to be several apps: its last two releases to {stage}, such as commit {commit}, took only \
-                 some of the versions that {source} had, but Konfidence would promote them all; to split it, add it \
-                 to `except` in its entry in `apps`, or delete that entry if it has no other app, and add {}",
-                splitting::entries(self.app)
+                 some of the versions that {source} had, but Konfidence would promote them all; {}",
+                splitting::remedy(self.app)
             ),
             Cause::OwnBuild => format!(
                 "{stage} seems to have its own builds of {apps}: the last two releases there, such as commit {commit}, \
@@ -156,7 +193,7 @@ impl Flow<'_> {
 }
 
 /// Returns the edits of each commit that belong to a key which still exists, and which is no field.
-fn other_edits<'a>(stages: &[AppStage<'_>], survey: &'a Survey) -> BTreeMap<usize, Vec<(&'a str, &'a Edit)>> {
+fn other_edits<'a>(stages: &[AppStage<'_>], survey: &'a Survey) -> BTreeMap<usize, Vec<OtherEdit<'a>>> {
     let mut of_fields = BTreeMap::<_, Vec<_>>::new();
     for stage in stages {
         for field in &stage.target.fields {
@@ -164,17 +201,18 @@ fn other_edits<'a>(stages: &[AppStage<'_>], survey: &'a Survey) -> BTreeMap<usiz
         }
     }
     let mut by_commit = BTreeMap::<_, Vec<_>>::new();
-    for (file, edits) in survey.history.edits.iter().filter(|(file, _)| may_be_deployed(file)) {
+    for (file, edits) in survey.history.possible_edits.iter().filter(|(file, _)| may_be_deployed(file)) {
         let lines = survey.tree.files.get(file).into_iter().flat_map(|text| text.lines());
-        let mut values: BTreeSet<_> = lines.flat_map(versions_in_line).collect();
+        // By key and earlier value, the present value.
+        let mut values: BTreeMap<_, _> = lines.flat_map(possible_versions_in_line).map(|own| (own, own.1)).collect();
         for (key, value) in of_fields.get(file).into_iter().flatten() {
-            values.retain(|own| own.1 != *value || key.as_ref().is_some_and(|key| key != own.0));
+            values.retain(|own, _| own.1 != *value || key.as_ref().is_some_and(|key| key != own.0));
         }
         // Each present value is followed back through the commits.
         for edit in edits {
-            if values.remove(&(&*edit.key, &*edit.new)) {
-                values.insert((&edit.key, &edit.old));
-                by_commit.entry(edit.age).or_default().push((&**file, edit));
+            if let Some(present) = values.remove(&(&*edit.key, &*edit.new)) {
+                values.insert((&edit.key, &edit.old), present);
+                by_commit.entry(edit.age).or_default().push(OtherEdit { file, edit, present });
             }
         }
     }
@@ -202,12 +240,13 @@ impl Replay {
             &**given.iter().map(|it| &it.name).find(|spelling| plain_name(spelling) == *name).unwrap_or(name)
         };
         let apps = stages.chunk_by(|one, other| one.app == other.app).filter(|app| !left_out.contains(&app[0].app));
-        let all = apps.flat_map(|app| flows(app).map(move |flow| (app, flow))).map(|(app, [stage, source])| Flow {
-            app,
-            names: [stage, source].map(spelling),
-            own: Track::all(stage, history),
-            source: Track::all(source, history),
-        });
+        let all =
+            apps.clone().flat_map(|app| flows(app).map(move |flow| (app, flow))).map(|(app, [stage, source])| Flow {
+                app,
+                names: [stage, source].map(spelling),
+                own: Track::all(stage, history),
+                source: Track::all(source, history),
+            });
         let all: Vec<_> = all.collect();
         let others = other_edits(stages, survey);
         let recent: BTreeSet<_> = all.iter().flat_map(Flow::releases).collect();
@@ -224,13 +263,7 @@ impl Replay {
                 if position >= 2 && age > oldest_recent {
                     break;
                 }
-                let edits = others.get(&age).into_iter().flatten();
-                let missing =
-                    edits.filter(|(file, edit)| flow.takes_from_source(file, edit, survey)).map(|(file, edit)| {
-                        let key = if edit.key.is_empty() { "ref" } else { &edit.key };
-                        Cause::Missing(flow.with_placeholders(key), flow.with_placeholders(file))
-                    });
-                let mut causes: BTreeSet<_> = missing.collect();
+                let mut causes = flow.missing(others.get(&age).map_or(&[], Vec::as_slice), survey);
                 for cause in causes.iter().filter(|_| age <= oldest_recent) {
                     in_recent.entry(cause.clone()).or_default().insert(age);
                 }
@@ -253,6 +286,8 @@ impl Replay {
         }
         let warnings =
             found.iter().map(|((cause, _), (age, flow, apps))| flow.warning(cause, apps, history.commit(*age).0));
+        let not_named = apps.filter(|app| !found.contains_key(&(Cause::SomeFields, &*app[0].app)));
+        let warnings = warnings.chain(not_named.filter_map(|app| turns::warning(app, history)));
         let unchecked = checked.values().filter(|is_checked| !**is_checked).count();
         let unchecked = (unchecked > 0).then(|| {
             format!(

@@ -13,12 +13,12 @@ use crate::settings_and_setup::apps::proposal::field_line;
 /// Maximum number of entries that are printed.
 const MAX_ENTRIES: usize = 4;
 
-fn fields_of<'a>(stage: &'a AppStage<'_>, component: &'a str) -> impl Iterator<Item = &'a GitField> {
+pub(super) fn fields_of<'a>(stage: &'a AppStage<'_>, component: &'a str) -> impl Iterator<Item = &'a GitField> {
     stage.target.fields.iter().filter(move |field| field.component == component)
 }
 
-/// Returns the key `fields` for one component, whose name becomes `placeholder`.
-fn fields(stages: &[AppStage<'_>], component: &str, placeholder: &str) -> String {
+/// Returns the fields of one component, whose name becomes `placeholder`.
+pub(super) fn patterns(stages: &[AppStage<'_>], component: &str, placeholder: &str) -> Vec<FieldPattern> {
     let first = &stages[0];
     let named = |text: &str| replace_word(text, component, placeholder);
     let general = |text: &str| replace_word(&named(text), &first.environment.name, STAGE);
@@ -30,13 +30,27 @@ fn fields(stages: &[AppStage<'_>], component: &str, placeholder: &str) -> String
             let file = own.map(|own| named(&own.file)).filter(|file| *file != pattern.file.replace(STAGE, name));
             pattern.file_in.extend(file.map(|file| (name.clone(), file)));
         }
-        field_line(&pattern)
+        pattern
     });
-    format!("fields: [{}]", patterns.collect::<Vec<_>>().join(", "))
+    patterns.collect()
 }
 
-/// Returns them for the app with these `stages`, each in backticks. One entry does if the fields differ only in their names.
-pub(super) fn entries(stages: &[AppStage<'_>]) -> String {
+/// Returns the key `fields` with those.
+fn fields(stages: &[AppStage<'_>], component: &str, placeholder: &str) -> String {
+    let lines: Vec<_> = patterns(stages, component, placeholder).iter().map(field_line).collect();
+    format!("fields: [{}]", lines.join(", "))
+}
+
+/// Says how to split the app with these `stages`.
+pub(super) fn remedy(stages: &[AppStage<'_>]) -> String {
+    format!(
+        "to split it, add it to `except` in its entry in `apps`, or delete that entry if it has no other app, and add {}",
+        entries(stages)
+    )
+}
+
+/// Returns the entries for the app with these `stages`, each in backticks. One entry does if the fields differ only in their names.
+fn entries(stages: &[AppStage<'_>]) -> String {
     let components = stages[0].versions.keys();
     let shared: BTreeSet<_> = components.clone().map(|component| fields(stages, component, APP)).collect();
     match shared.first() {

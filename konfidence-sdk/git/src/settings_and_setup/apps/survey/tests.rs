@@ -141,7 +141,7 @@ fn v66_an_app_with_nothing_to_promote_is_left_out() {
         ),
         (
             "image: r.io/web:latest",
-            "all stages of the app use a floating tag (`latest`), which identifies no particular build",
+            "all stages of the app use a floating tag (`latest`), so each new build reaches all of them without passing a gate; give each build a tag of its own, or pin its digest",
         ),
     ] {
         let survey = repository("dev prod", "web", &[("web/STAGE.yaml", text), ("cart/STAGE.yaml", TAG)]);
@@ -163,9 +163,23 @@ fn v66_v67_what_may_be_wrong_gets_a_warning() {
     let with = |text| [("APP/STAGE.yaml", text)];
     assert_eq!(warnings(&repository("dev prod", "cart web", &[plain])), "");
     let helper = with("tag: vNUMBER\nhelper:\n  image: r.io/STAGE/helper:latest");
-    assert_eq!(warnings(&repository("dev prod", "web", &helper)), "");
     for (stages, files, expected) in [
         ("dev prod prod2", &[plain][..], "--stages does not list: prod2"),
+        (
+            "dev prod",
+            &helper,
+            "without passing a gate, because every stage has a floating tag: helper:latest in the app web",
+        ),
+        (
+            "dev prod",
+            &with("tag: vNUMBER\nenv:\n  METRICS_BUNDLE: r7NUMBER"),
+            "`env.METRICS_BUNDLE` in {app}/{stage}.yaml is",
+        ),
+        (
+            "dev prod",
+            &with("tag: vNUMBER\nenv:\n  JOB: r.io/job:7NUMBER"),
+            "`env.JOB` in {app}/{stage}.yaml is missing",
+        ),
         ("dev prod", &with("tag: v1"), "the git history shows no version that moved"),
         ("dev prod", &with("image: STAGE.r.io/web:NUMBER"), "a promoted tag may not exist for prod.r.io/web"),
         ("dev prod", &with("build: 1.NUMBER.0"), "guessed to be versions: build"),
@@ -178,7 +192,7 @@ fn v66_v67_what_may_be_wrong_gets_a_warning() {
         (
             "dev prod",
             &with("tag: vNUMBER\nenv:\n- name: A\n  value: sha256:abcdefNUMBER"),
-            "`value` in {app}/{stage}.yaml is missing",
+            "`env[name=A].value` in {app}/{stage}.yaml is missing",
         ),
         ("dev prod", &[plain, ("source/STAGE.env", "WEB=1.NUMBER.0")], "`WEB` in source/{stage}.env is missing"),
     ] {
@@ -250,6 +264,51 @@ fn v67_two_releases_that_differ_for_one_cause_get_a_warning() {
     assert_eq!((joint.promotions, joint.notes.len()), (1, 0));
     let young = history("dev.a=2, prod.a=2").propose("{app}/{stage}.yaml", &stages()).unwrap();
     assert!(young.notes[0].starts_with("1 of 1 apps could not be checked"));
+}
+
+#[test]
+fn v67_an_image_under_a_plain_key_moves_with_its_app() {
+    let text = "tag: vNUMBER\njobs:\n  sorter: r.io:5000/sorter:7NUMBER\n  idle: r.io/idle:1";
+    let proposal = repository("dev prod", "web", &[("APP/STAGE.yaml", text)]).propose("{app}/{stage}.yaml", &stages());
+    assert_eq!(proposal.unwrap().table, [["web (sorter)", "714", "714"], ["web (web)", "v14", "v14"]]);
+}
+
+#[test]
+fn v67_a_missing_value_below_a_stage_key_has_its_path() {
+    let survey = repository("dev prod", "web", &[("APP.yaml", "STAGE:\n  tag: vNUMBER\n  bundle: r7NUMBER")]);
+    let warnings = survey.propose("{app}.yaml", &stages()).unwrap().warnings;
+    assert!(warnings.iter().any(|it| it.starts_with("`{stage}.bundle` in {app}.yaml is missing")), "{warnings:?}");
+}
+
+#[test]
+fn v67_images_that_are_released_in_turns_become_two_apps() {
+    let turns = "dev.a=2, prod.a=2, dev.b=2, prod.b=2, dev.a=3, prod.a=3, dev.b=3, prod.b=3";
+    let apps = |survey: &Survey| {
+        let proposal = survey.propose("{app}/{stage}.yaml", &stages()).unwrap();
+        assert_eq!(proposal.warnings, [""; 0]);
+        proposal.table.iter().map(|row| &*row[0]).collect::<Vec<_>>().join(", ")
+    };
+    let mut survey = history(turns);
+    assert_eq!(apps(&survey), "web-a, web-b");
+    let promoted_together = "dev.a=2, dev.b=2, prod.a=2 prod.b=2, dev.a=3, dev.b=3, prod.a=3 prod.b=3";
+    assert_eq!(apps(&history(promoted_together)), "web (a), web (b)");
+
+    let with_equal_versions = |commits: &str| {
+        let mut survey = history(commits);
+        let edits = survey.history.edits.values_mut().flatten();
+        let texts = edits.flat_map(|edit| [&mut edit.old, &mut edit.new]).chain(survey.tree.files.values_mut());
+        texts.for_each(|text| *text = text.replace(".98", ".97"));
+        apps(&survey)
+    };
+    assert_eq!(with_equal_versions(turns), "web-a, web-b");
+    let one_build = "dev.a=2, dev.b=2, prod.a=2, prod.b=2, dev.a=3, dev.b=3, prod.a=3, prod.b=3";
+    assert_eq!(with_equal_versions(one_build), "web (a), web (b)");
+
+    // The history does not say to which of the two a third image belongs.
+    survey.tree.files.values_mut().for_each(|text| text.push_str("c:\n  tag: 1.0.0\n"));
+    assert!(
+        warnings(&survey).starts_with("web seems to be several apps: the history has separate releases of a and b")
+    );
 }
 
 #[test]
