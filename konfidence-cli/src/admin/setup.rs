@@ -255,7 +255,9 @@ impl Setup {
             {
                 plan.close_other_pull_requests();
             }
-            git::setup::apply(cluster, &plan).await?.iter().try_for_each(|line| self.report(line))?;
+            let applying = git::setup::apply(cluster, &plan);
+            let lines = git::setup::with_progress(cluster, &plan, git::setup::PROGRESS_INTERVAL, applying).await?;
+            lines.iter().try_for_each(|line| self.report(line))?;
         }
         roles.gaps.iter().try_for_each(|gap| self.report(&format!("warning: {gap}")))?;
         for line in roles.lines() {

@@ -1,5 +1,6 @@
 //! What the SDK's set-up needs from the command, and its plan as text.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,11 @@ use serde_json::Value;
 use crate::admin::apply_value;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::logins::read_certificates;
+
+/// Time between two lines about the progress of a set-up.
+pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Returns the request to set up the project of `file`, without options and credentials.
 pub(crate) fn request(cluster: &Cluster, file: &str) -> SetupRequest {
@@ -53,6 +58,37 @@ pub(crate) async fn plan(cluster: &Cluster, request: &SetupRequest) -> Result<Se
 
 pub(crate) async fn apply(cluster: &Cluster, plan: &SetupPlan) -> Result<Vec<String>, Failure> {
     Ok(Box::pin(cluster.in_project(async |project| project.set_up(plan, cluster).await)).await?)
+}
+
+/// Runs `work`, and says how far the Stages of `plan` have come: first after `delay`, then every few seconds (V135).
+pub(crate) async fn with_progress<T>(
+    cluster: &Cluster,
+    plan: &SetupPlan,
+    delay: Duration,
+    work: impl Future<Output = T>,
+) -> T {
+    tokio::select! {
+        result = work => result,
+        never = Box::pin(report_progress(cluster, plan.stage_count(), delay)) => match never {},
+    }
+}
+
+async fn report_progress(cluster: &Cluster, total: usize, mut delay: Duration) -> Infallible {
+    let mut last = String::new();
+    loop {
+        tokio::time::sleep(delay).await;
+        delay = PROGRESS_INTERVAL;
+        // The set-up itself reports a server that does not answer.
+        let Ok(stages) = cluster.policies().stages(&cluster.namespace).await else { continue };
+        let created = stages.len().min(total);
+        let read = stages.iter().filter(|(_, stage)| !stage.spec.vector.is_empty()).count().min(total);
+        let active = stages.iter().filter(|(_, stage)| stage.active().is_some()).count().min(total);
+        let line = format!("starting {total} Stages: {created} created, {read} read from git, {active} active");
+        if line != last {
+            complain(&line);
+            last = line;
+        }
+    }
 }
 
 /// Returns the plan's table of versions. It is empty for a project with `components`.

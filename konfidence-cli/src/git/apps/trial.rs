@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk::project::SetupPlan;
 use konfidence_sdk::project::versions::State;
 use tempfile::TempDir;
 use tokio::time::Instant;
@@ -102,8 +103,10 @@ pub(crate) fn commit(work: &Path, author: &str, message: &str) -> Result<(), Fai
     git(work, &options.split(' ').chain([message]).collect::<Vec<_>>()).map(drop)
 }
 
-/// Waits until the controllers have judged each Stage, so that the user's first `status` shows no state that is about to pass.
-async fn await_first_status(cluster: &Cluster) -> Result<(), Failure> {
+/// Applies the plan, and waits until the controllers have judged each Stage, so that the user's first `status` shows no
+/// state that is about to pass.
+async fn start(cluster: &Cluster, plan: &SetupPlan) -> Result<(), Failure> {
+    setup::apply(cluster, plan).await?;
     let began = Instant::now();
     while began.elapsed() < FIRST_STATUS_TIMEOUT {
         let table = cluster.in_project(async |project| project.versions().await).await?;
@@ -191,22 +194,27 @@ impl Trial {
         git(&self.work(), &["push", "--no-verify", "../origin", "HEAD"]).map(drop)
     }
 
-    /// Sets the project up, and returns the table of its apps and the remarks on those.
-    pub(crate) async fn set_up(&self, embedded: &Embedded) -> Result<(String, Vec<String>), Failure> {
+    async fn plan(&self, embedded: &Embedded) -> Result<(Cluster, SetupPlan), Failure> {
         let cluster = Cluster::new(embedded.client(), self.apps.project.name.clone(), embedded.url());
         simulated::create_applications(&cluster, &self.apps).await?;
         let plan = setup::plan(&cluster, &setup::request(&cluster, &self.apps.text)).await?;
-        setup::apply(&cluster, &plan).await?;
-        await_first_status(&cluster).await?;
-        Ok((setup::table(&plan), plan.notes))
+        Ok((cluster, plan))
+    }
+
+    /// Sets the project up without a word.
+    pub(crate) async fn set_up(&self, embedded: &Embedded) -> Result<(), Failure> {
+        let (cluster, plan) = self.plan(embedded).await?;
+        start(&cluster, &plan).await
     }
 
     /// Sets the project up, and says how to go on.
     pub(crate) async fn begin(&self, embedded: &Embedded) -> Result<(), Failure> {
         complain("setting up the apps in a temporary clone of this repository");
-        let (table, remarks) = self.set_up(embedded).await?;
-        data(table)?;
-        init::remark(&[remarks, self.notes.clone()].concat(), &self.warnings);
+        let (cluster, mut plan) = self.plan(embedded).await?;
+        setup::with_progress(&cluster, &plan, Duration::ZERO, start(&cluster, &plan)).await?;
+        data(setup::table(&plan))?;
+        plan.notes.retain(|note| !self.warnings.contains(note));
+        init::remark(&[plan.notes, self.notes.clone()].concat(), &self.warnings);
         let first = &self.apps.environments[0].name;
         say_lines(&format!(
             "\nThe trial is running in a temporary clone. In another terminal, run:\n\n  cd '{}'\n  export KUBECONFIG='{}'\n  konfidence status\n\n\
