@@ -93,6 +93,20 @@ fn g61_a_bad_value_fails_whatever_comes_with_it_and_a_hint_holds_no_good_one() {
 }
 
 #[test]
+fn g61_a_partial_answer_of_victoria_metrics_passes_nothing() {
+    for (is_partial, end) in [(false, (2, 2, 100)), (true, (1, 2, 10))] {
+        let mut world = checking(QUERY);
+        world.answer(move |request| {
+            let mut body: Value = serde_json::from_slice(&prometheus(|_| "0")(request)?.body.unwrap()).unwrap();
+            body["isPartial"] = is_partial.into();
+            Ok(Response::new(200, body.to_string()))
+        });
+        world.wait(310);
+        assert_eq!(world.state(), end, "{is_partial}");
+    }
+}
+
+#[test]
 fn g65_a_preset_needs_a_minimum_of_requests() {
     for (requests, end) in [("19", (1, 2, 10)), ("20", (2, 2, 100))] {
         let mut world = checking("prometheus: {server: main, preset: TraefikErrorRate, max: 0.01}");

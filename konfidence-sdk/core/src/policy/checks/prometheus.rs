@@ -206,8 +206,10 @@ fn values(response: &Response, server: &str) -> Result<Values, String> {
     let series: Vec<_> = answer["data"]["result"].as_array().into_iter().flatten().map(points).collect();
     // Prometheus begins its hints on the text of a query so. Other warnings are about stores that have not answered.
     let is_hint = |warning: &Value| warning.as_str().is_some_and(|it| it.starts_with("PromQL "));
+    let has_warning = !answer["warnings"].as_array().into_iter().flatten().all(is_hint);
     let doubt = match series.len() {
-        _ if !answer["warnings"].as_array().into_iter().flatten().all(is_hint) => {
+        // VictoriaMetrics reports such a store with `isPartial`.
+        _ if has_warning || answer["isPartial"] == true => {
             Some(format!("server {server} warns that its data may be incomplete; run the query there"))
         }
         0 => Some("the query gives no series; check its labels, and that the vector gets requests".into()),
