@@ -11,6 +11,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::time::sleep;
 
+use crate::scratch::Scratch;
+
 /// Maximum resident memory of one run, in MiB. It is sampled, so only the container's limit is a hard bound.
 const MAX_MEMORY_MIB: u64 = 1024;
 /// Time between two samples of the memory.
@@ -72,7 +74,7 @@ impl HelmProgram {
         let unwritable = |error| {
             HelmError::Other(format!("cannot write the chart into {}: {error}; set TMPDIR", env::temp_dir().display()))
         };
-        let folder = tempfile::tempdir().map_err(unwritable)?;
+        let folder = Scratch::new("helm").map_err(unwritable)?;
         fs::write(folder.path().join("chart.tgz"), &release.chart).map_err(unwritable)?;
         let child = self.command(folder.path(), release).spawn().map_err(HelmError::Start)?;
         let process = child.id();

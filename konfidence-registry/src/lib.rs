@@ -26,6 +26,7 @@ mod git;
 mod helm;
 #[cfg(feature = "docker-login")]
 mod login;
+mod scratch;
 #[cfg(feature = "server")]
 pub mod server;
 
