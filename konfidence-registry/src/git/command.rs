@@ -141,8 +141,14 @@ pub(super) async fn run(
     }
     Ok(Err(match REFUSALS.iter().find(|(sign, _)| said.contains(sign)) {
         Some((_, remedy)) => GitError::Refused(format!("{}: {remedy} ({said})", remote.url)),
+        None if said.contains("error: 429") || said.contains("HTTP 429") => rate_limit(remote),
         None => GitError::Unavailable(format!("{} is not available: {said}", remote.url)),
     }))
+}
+
+/// Returns the error for a request that the host has refused for its rate limit.
+pub(super) fn rate_limit(remote: &Remote) -> GitError {
+    GitError::Unavailable(format!("{} has a rate limit for git, and is asked again in a minute", remote.url))
 }
 
 /// A host may repeat what it was sent.

@@ -34,7 +34,7 @@ GET /api/v3/repos/o/r/pulls/7 => 200 {"auto_merge":{},"node_id":"N"}
 POST /api/graphql {"query":"mutation($input: DisablePullRequestAutoMergeInput!) { disablePullRequestAutoMerge(input: $input) { clientMutationId } }","variables":{"input":{"pullRequestId":"N"}}} => 200 {"errors":[{"message":"not with secret"}]}
 PATCH /api/v3/repos/o/r/pulls/7 {"state":"closed"} => 403 {"message":"API rate limit exceeded"}"#;
 
-const GITLAB: &str = r#"POST /api/v4/projects/g%2Fo%2Fr/merge_requests {"title":"T","description":"\n    B","source_branch":"b","target_branch":"main"} => 201 {"iid":7,"web_url":"u","sha":"c","state":"opened"}
+const GITLAB: &str = r#"POST /api/v4/projects/g%2Fo%2Fr/merge_requests {"title":"T","description":"\n    B","source_branch":"b","target_branch":"main","remove_source_branch":true} => 201 {"iid":7,"web_url":"u","sha":"c","state":"opened"}
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests?source_branch=b&state=all => 200 [{"iid":8,"source_branch":"b","target_branch":"main","source_project_id":2,"target_project_id":1},{"iid":7,"web_url":"u","sha":"c","state":"merged","source_branch":"b","target_branch":"main"}]
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests/7 => 200 {"iid":7,"web_url":"u","sha":"c","state":"opened","has_conflicts":true,"source_branch":"b","target_branch":"main"}
 GET /api/v4/projects/g%2Fo%2Fr/merge_requests/7 => 200 {"iid":7,"web_url":"u","sha":"c","state":"closed","source_branch":"b","target_branch":"main"}

@@ -25,7 +25,7 @@ pub(super) struct Limits {
     pause: Option<(Timestamp, &'static str)>,
     /// The number of rate limits in a row that have named no end.
     unnamed: u32,
-    /// When the hourly limit resets, if less than a quarter of it is left.
+    /// When the limit resets, if less than a quarter of it is left.
     scarce_until: Option<Timestamp>,
     /// By what was refused: how often in a row, when it is tried again, and the last answer.
     refusals: BTreeMap<String, (u32, Timestamp, Failure)>,
@@ -55,11 +55,15 @@ impl Limits {
     pub(super) fn note(&mut self, status: StatusCode, headers: &HeaderMap, cause: &str, now: Timestamp) {
         let header = |name: &str| headers.get(name)?.to_str().ok();
         let number = |name: &str| header(name)?.parse::<i64>().ok();
-        let reset = number("x-ratelimit-reset").and_then(|seconds| Timestamp::from_second(seconds).ok());
+        // GitHub's headers have the prefix, and GitLab's do not.
+        let reset = number("x-ratelimit-reset").or(number("ratelimit-reset"));
+        let reset = reset.and_then(|seconds| Timestamp::from_second(seconds).ok());
         let reset = reset.map(|reset| reset.min(now + MAX_PAUSE));
-        let remaining = number("x-ratelimit-remaining");
+        let remaining = number("x-ratelimit-remaining").or(number("ratelimit-remaining"));
+        // GitLab's `RateLimit-Limit` is scaled to a minute, while its other headers count the whole period.
+        let of_gitlab = number("ratelimit-observed").zip(remaining).map(|(used, left)| used.saturating_add(left));
         // GraphQL has a limit of its own.
-        if let Some((remaining, limit)) = remaining.zip(number("x-ratelimit-limit"))
+        if let Some((remaining, limit)) = remaining.zip(number("x-ratelimit-limit").or(of_gitlab))
             && header("x-ratelimit-resource") != Some("graphql")
         {
             self.scarce_until = reset.filter(|_| remaining < limit / 4);
@@ -140,12 +144,25 @@ mod tests {
             (422, "", "was submitted too quickly", Some(60)),
             (200, "", "API rate limit exceeded", Some(60)),
             (429, "", "", Some(60)),
+            (429, "ratelimit-remaining=0,ratelimit-reset=900", "", Some(900)),
             (403, "", "Resource not accessible by integration", None),
             (304, "x-ratelimit-remaining=0,x-ratelimit-reset=900", "", None),
         ] {
             let mut limits = Limits::default();
             limits.note(StatusCode::from_u16(status).unwrap(), &headers(fields), cause, at(0));
             assert_eq!(limits.pause(at(0)).map(|(end, _)| end), end.map(at), "{status} {fields} {cause}");
+        }
+    }
+
+    #[test]
+    fn v120_gitlab_tells_when_few_requests_are_left() {
+        for (fields, is_scarce) in [
+            ("ratelimit-limit=120,ratelimit-observed=6200,ratelimit-remaining=1000,ratelimit-reset=900", true),
+            ("ratelimit-limit=120,ratelimit-observed=200,ratelimit-remaining=7000,ratelimit-reset=900", false),
+        ] {
+            let mut limits = Limits::default();
+            limits.note(StatusCode::OK, &headers(fields), "", at(0));
+            assert_eq!([0, 900].map(|second| limits.is_scarce(at(second))), [is_scarce, false], "{fields}");
         }
     }
 

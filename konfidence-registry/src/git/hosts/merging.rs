@@ -61,6 +61,20 @@ impl Host<'_> {
         Ok(Busy)
     }
 
+    /// Returns why the host would refuse the merge, if it says so without an attempt.
+    pub(in crate::git) async fn merge_obstacle(
+        &self,
+        request: &PullRequest,
+        checks: RequiredChecks,
+    ) -> Option<GitError> {
+        let needs_all = checks == RequiredChecks::All;
+        match self.readiness(request, needs_all).await {
+            // The host checks all pull requests again after each commit to the branch. A release can wait for the next poll.
+            Ok(Break(Busy)) if needs_all => Some(GitError::Unavailable("the host is checking it again".into())),
+            readiness => readiness.err(),
+        }
+    }
+
     async fn send_merge(
         &self,
         request: &PullRequest,
@@ -119,7 +133,7 @@ impl Host<'_> {
                 cancelled => Ok(cancelled.map(drop)?),
             };
         }
-        let found = self.read_pull_request(request.number, Urgency::Poll).await?;
+        let found = self.read_unless_unchanged(request.number, |_| true).await?;
         if found["auto_merge"].is_object() {
             self.graphql(DISABLE_AUTO_MERGE, json!({"input": {"pullRequestId": found["node_id"]}})).await?;
         } else if found["merge_when_pipeline_succeeds"] == true {

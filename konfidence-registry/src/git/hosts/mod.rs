@@ -4,20 +4,24 @@
 //! |---|---|
 //! | `session`, `limits` | how a request is sent, and when none is |
 //! | `pull_requests` | finding, opening and closing them |
+//! | `waiting` | the lists that GitLab's waiting merge requests share |
 //! | `readiness` | whether the host would merge one now |
 //! | `merging` | their merge, and the update of one that is behind |
 //! | `statuses` | the commit status `konfidence/gates` |
 //! | `rules` | the branch's protection and the token's permissions |
+//! | `push_rules` | the rules about addresses, messages and names |
 //! | `expiry` | the end of the token |
 
 mod expiry;
 mod limits;
 mod merging;
 mod pull_requests;
+mod push_rules;
 mod readiness;
 mod rules;
 mod session;
 mod statuses;
+mod waiting;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

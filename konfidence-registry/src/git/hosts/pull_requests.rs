@@ -1,19 +1,28 @@
 //! Finding, listing, opening and closing pull requests.
 
+use std::sync::Arc;
+
 use konfidence_sdk::git::{GitError, ListedPullRequest, PullRequest, PullRequestState};
 use reqwest::Method;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::Permission::PullRequests;
 use super::session::Urgency;
 use super::{Failure, Host, Provider, encoded, items, text};
+use crate::lock;
 
 /// Maximum number of open pull requests that are listed.
-const MAX_LISTED: usize = 1000;
+pub(super) const MAX_LISTED: usize = 1000;
 
 impl Host<'_> {
     pub(super) async fn read_pull_request(&self, number: u64, urgency: Urgency) -> Result<Value, Failure> {
-        self.read(format!("{}/{number}", self.pulls()), PullRequests, urgency).await
+        let url = format!("{}/{number}", self.pulls());
+        let found = self.read(url.clone(), PullRequests, urgency).await?;
+        if self.provider == Provider::GitLab {
+            lock(&self.session.waiting).note_answer(url, &found);
+        }
+        Ok(found)
     }
 
     fn parse(&self, request: &Value) -> Result<PullRequest, GitError> {
@@ -67,7 +76,7 @@ impl Host<'_> {
     ) -> Result<Option<PullRequest>, GitError> {
         let is_ours = |request: &&Value| self.leads_to_our_branch(request) && self.branch_of(request) == Some(branch);
         if let Some(number) = number {
-            match self.read_pull_request(number, Urgency::Poll).await {
+            match self.read_unless_unchanged(number, |_| true).await {
                 Ok(found) => return Some(&found).filter(is_ours).map(|it| self.parse(it)).transpose(),
                 // It is deleted, unless the token may not see the repository. The list tells those apart.
                 Err(Failure { status: 404 | 410, .. }) => {}
@@ -85,7 +94,8 @@ impl Host<'_> {
         items(&listed).iter().find(is_ours).map(|request| self.parse(request)).transpose()
     }
 
-    pub(in crate::git) async fn list(&self) -> Result<Vec<ListedPullRequest>, GitError> {
+    /// Returns the URL of a page of the open pull requests.
+    pub(super) fn page_of_open(&self, page: usize) -> String {
         let branch = encoded(&self.remote.branch);
         let query = match self.provider {
             // The upper pull requests of a stack have another base.
@@ -93,11 +103,18 @@ impl Host<'_> {
             Provider::GitLab => format!("state=opened&target_branch={branch}&per_page=100"),
             Provider::Gitea => format!("state=open&base_branch={branch}&limit=50"),
         };
+        format!("{}?{query}&page={page}", self.pulls())
+    }
+
+    pub(in crate::git) async fn list(&self) -> Result<Vec<ListedPullRequest>, GitError> {
         let mut all = Vec::new();
         let mut count = 0;
         for page in 1.. {
-            let listed =
-                self.read(format!("{}?{query}&page={page}", self.pulls()), PullRequests, Urgency::Poll).await?;
+            let asked = Instant::now();
+            let listed = Arc::new(self.read(self.page_of_open(page), PullRequests, Urgency::Poll).await?);
+            if self.provider == Provider::GitLab {
+                lock(&self.session.waiting).note_list(self.page_of_open(page), asked, listed.clone());
+            }
             for request in items(&listed).iter().filter(|request| self.ends_in_our_branch(request)) {
                 all.push(ListedPullRequest::new(self.parse(request)?, self.branch_of(request).map(str::to_owned)));
             }
@@ -123,16 +140,17 @@ impl Host<'_> {
         let title: String = title.chars().take(250).collect();
         let base = &self.remote.branch;
         let body = match self.provider {
-            Provider::GitLab => {
-                json!({"title": title, "description": text, "source_branch": branch, "target_branch": base})
-            }
+            Provider::GitLab => json!({
+                "title": title, "description": text, "source_branch": branch, "target_branch": base,
+                "remove_source_branch": true,
+            }),
             _ => json!({"title": title, "body": text, "head": branch, "base": base}),
         };
         self.parse(&self.write(Method::POST, self.pulls(), body, PullRequests).await?)
     }
 
     pub(in crate::git) async fn description(&self, number: u64) -> Result<String, GitError> {
-        let request = self.read_pull_request(number, Urgency::Poll).await?;
+        let request = self.read_unless_unchanged(number, |_| true).await?;
         Ok(request["body"].as_str().or(request["description"].as_str()).unwrap_or_default().into())
     }
 

@@ -25,7 +25,7 @@ const MERGE_METHODS: [(&str, &str); 7] = [
 ];
 
 const REVIEW_DECISION: &str = "query($id: ID!) { node(id: $id) { ... on PullRequest { reviewDecision } } }";
-/// How long it is remembered why GitHub holds a pull request, unless that changes. GraphQL has no conditional requests.
+/// How long it is remembered why the host holds a pull request, unless that changes. Each such request counts.
 const OBSTACLE_AGE: SignedDuration = SignedDuration::from_mins(15);
 
 pub(super) const HAS_MERGE_QUEUE: &str = "the branch has a merge queue, which Konfidence does not use";
@@ -128,7 +128,12 @@ impl Host<'_> {
     }
 
     async fn readiness_on_gitlab(&self, request: &PullRequest, needs_all: bool) -> Readiness {
-        let found = self.read_pull_request(request.number, Urgency::Usual).await?;
+        // An old answer may keep a release waiting, but must not let it pass.
+        let keeps_waiting = |found: &Value| {
+            found["detailed_merge_status"] != "mergeable"
+                || !["success", ""].contains(&text(&found["head_pipeline"]["status"]))
+        };
+        let found = self.read_unless_unchanged(request.number, |found| needs_all && keeps_waiting(found)).await?;
         let (state, mut pipeline) = (text(&found["detailed_merge_status"]), text(&found["head_pipeline"]["status"]));
         // Any commit status gives a pipeline without jobs its own result.
         if found["head_pipeline"]["yaml_errors"].is_string() {
@@ -142,15 +147,8 @@ impl Host<'_> {
                 return refusal(of_pipeline);
             }
             "mergeable" | "ci_must_pass" => return Ok(Break(Checking(of_pipeline))),
-            "need_rebase" => {
-                let url = format!("{}/{}/approvals", self.pulls(), request.number);
-                let approvals = self.read(url, PullRequests, Urgency::Usual).await.unwrap_or_default();
-                return if approvals["approvals_left"].as_u64() > Some(0) {
-                    refusal("it lacks an approval")
-                } else {
-                    Ok(Break(Behind))
-                };
-            }
+            "need_rebase" if self.lacks_approval(&found, needs_all).await => return refusal("it lacks an approval"),
+            "need_rebase" => return Ok(Break(Behind)),
             "ci_still_running" => return Ok(Break(Checking(format!("its state is {state:?}")))),
             "checking" | "unchecked" | "preparing" | "approvals_syncing" => return Ok(Break(Busy)),
             _ => return refusal(format!("its state is {state:?}")),
@@ -161,6 +159,21 @@ impl Host<'_> {
             body["squash"] = true.into();
         }
         Ok(Continue(vec![body]))
+    }
+
+    /// Returns whether a merge request of GitLab needs further approvals. With `may_recall`, a recent yes holds until it changes.
+    async fn lacks_approval(&self, found: &Value, may_recall: bool) -> bool {
+        let url = format!("{}/{}/approvals", self.pulls(), found["iid"]);
+        let subject = format!("{url} {} {}", found["sha"], found["updated_at"]);
+        if may_recall && self.session.recall(&subject).is_some() {
+            return true;
+        }
+        let approvals = self.read(url, PullRequests, Urgency::Usual).await.unwrap_or_default();
+        let is_lacking = approvals["approvals_left"].as_u64() > Some(0);
+        if is_lacking {
+            self.session.remember(subject, String::new(), OBSTACLE_AGE);
+        }
+        is_lacking
     }
 
     /// Gitea itself refuses a merge that its rules forbid. It says that one is behind only if nothing else is in the way.

@@ -9,7 +9,7 @@ use super::Permission::{Administration, Contents, Metadata};
 use super::readiness::{HAS_MERGE_QUEUE, HAS_NO_METHOD, RESTRICTS_UPDATES, merge_methods};
 use super::session::{Request, Urgency};
 use super::statuses::CONTEXT;
-use super::{Failure, Host, Permission, Provider, encoded, items, text};
+use super::{Failure, Host, Permission, Provider, encoded, items, push_rules, text};
 
 /// The rules of GitHub with which a commit cannot be pushed directly.
 const AGAINST_PUSHES: [&str; 5] =
@@ -48,7 +48,7 @@ impl Host<'_> {
     }
 
     /// Returns how the token may bypass the ruleset of `rule`, in GitHub's words.
-    async fn bypass_of(&self, rule: &Value) -> Option<String> {
+    pub(super) async fn bypass_of(&self, rule: &Value) -> Option<String> {
         let id = rule["ruleset_id"].as_u64().unwrap_or_default();
         let ruleset = self.read_below(&format!("rulesets/{id}"), Metadata).await.ok()?;
         ruleset["current_user_can_bypass"].as_str().map(str::to_owned)
@@ -66,7 +66,12 @@ impl Host<'_> {
 
     /// Returns the rules of all of GitHub's rulesets that apply to the branch.
     pub(super) async fn rulesets(&self) -> Result<Value, Failure> {
-        let url = format!("{}/rules/branches/{}?per_page=100", self.base, encoded(&self.remote.branch));
+        self.rulesets_of(&self.remote.branch).await
+    }
+
+    /// Returns the same for any branch, which does not have to exist.
+    pub(super) async fn rulesets_of(&self, branch: &str) -> Result<Value, Failure> {
+        let url = format!("{}/rules/branches/{}?per_page=100", self.base, encoded(branch));
         self.read(url, Metadata, Urgency::Usual).await
     }
 
@@ -126,6 +131,7 @@ impl Host<'_> {
             requires_signatures: any_of([has_rule("required_signatures"), signs_classic]),
             merge_obstacle: rulesets.is_some().then_some(merge_obstacle),
             dismisses_reviews: dismisses_reviews(rules, classic.as_ref()),
+            push_rules: if rulesets.is_some() { self.push_rules_on_github(rules).await } else { None },
             ..BranchRules::default()
         })
     }
@@ -138,7 +144,12 @@ impl Host<'_> {
         } else {
             Some(true)
         };
-        let push_rule = self.read_below("push_rule", Administration).await.ok();
+        let push_rule = self.read_below("push_rule", Administration).await;
+        let push_rules = match &push_rule {
+            Ok(settings) => Some(push_rules::of_gitlab(settings, project, &self.remote.branch)),
+            // The free edition has none.
+            Err(failure) => (failure.status == 404).then(Vec::new),
+        };
         let token =
             self.read(format!("{}/personal_access_tokens/self", self.root()), Metadata, Urgency::Usual).await.ok();
         let lacks_api = token.and_then(|token| Some(token["scopes"].as_array()?.iter().all(|scope| scope != "api")));
@@ -152,7 +163,8 @@ impl Host<'_> {
             has_pipelines: true,
             passes_skipped_pipelines: project["allow_merge_on_skipped_pipeline"] == true,
             dismisses_reviews: false,
-            requires_signatures: push_rule.map(|rule| rule["reject_unsigned_commits"] == true),
+            requires_signatures: push_rule.ok().map(|rule| rule["reject_unsigned_commits"] == true),
+            push_rules,
             merge_obstacle,
             lacking_permissions: lacks_api.map(|lacks| Vec::from_iter(lacks.then_some("the scope api"))),
         })
@@ -180,6 +192,7 @@ impl Host<'_> {
             requires_gates: Some(summary["enable_status_check"] == true && contexts.any(matches_context)),
             requires_signatures: protection.map(|protection| protection["require_signed_commits"] == true),
             merge_obstacle: Some(merge_obstacle),
+            push_rules: Some(Vec::new()),
             // The scope with which a token pushes also covers pull requests and statuses.
             lacking_permissions: (repository["permissions"]["push"] == true).then(Vec::new),
             ..BranchRules::default()

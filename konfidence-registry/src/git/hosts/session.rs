@@ -13,6 +13,7 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 
 use super::limits::Limits;
+use super::waiting::Waiting;
 use super::{Failure, Host, Permission, Provider};
 use crate::{lock, tls_config};
 
@@ -36,6 +37,9 @@ pub(in crate::git) struct Session {
     pub(super) merges: AtomicU64,
     /// When the host was last asked for the end of the token, and that end.
     pub(super) expiry: tokio::sync::Mutex<(Option<std::time::Instant>, Option<Timestamp>)>,
+    pub(super) waiting: Mutex<Waiting>,
+    /// It is held while one of the lists in `waiting` is read, so that the callers of one poll share the request.
+    pub(super) listing: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
@@ -84,8 +88,8 @@ impl Session {
             Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| why.to_string())?);
         let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();
         let client = client.map_err(|why| why.to_string())?;
-        let (merging, merges, expiry, state) = Default::default();
-        Ok(Self { client, slots: Semaphore::new(CONCURRENCY), merging, merges, expiry, state })
+        let (merging, merges, expiry, waiting, listing, state) = Default::default();
+        Ok(Self { client, slots: Semaphore::new(CONCURRENCY), merging, merges, expiry, waiting, listing, state })
     }
 
     /// Returns whether a read that can wait may get an answer that is some minutes old.
@@ -149,6 +153,9 @@ impl Host<'_> {
             stored
         };
         let result = self.exchange(&request, stored).await;
+        if request.method != Method::GET {
+            lock(&session.waiting).note_write(&request.url);
+        }
         // Gitea has no limit, and only its refusal of a merge says what is in the way.
         if self.provider != Provider::Gitea {
             let refusal = result.as_ref().err().filter(|it| matches!(it.error, GitError::Refused(_)) && !it.is_busy());

@@ -25,6 +25,13 @@ fn body_of(status: &GatesStatus) -> Value {
     json!({"state": if status.is_open { "success" } else { "pending" }, "context": CONTEXT, "description": description})
 }
 
+fn body_in(pipeline: &Value, status: &GatesStatus) -> Value {
+    let mut body = body_of(status);
+    body["pipeline_id"] = pipeline["id"].clone();
+    body["ref"] = pipeline["ref"].clone();
+    body
+}
+
 /// Returns why a pipeline of GitLab has no job that counts, as a predicate. It cannot succeed without a status of ours.
 fn why_without_jobs(pipeline: &Value) -> Option<&'static str> {
     match text(&pipeline["status"]) {
@@ -59,7 +66,12 @@ impl Host<'_> {
             return self.show_on_commit(&request.head, status).await;
         }
         // This pipeline decides about the merge. One for merged results has a commit of its own.
-        let found = self.read_pull_request(request.number, Urgency::Usual).await?;
+        let needs_no_write = |found: &Value| {
+            let pipeline = &found["head_pipeline"];
+            let takes_none = !pipeline.is_object() || why_without_jobs(pipeline).is_some();
+            found["sha"] == *request.head && (takes_none || self.is_shown(pipeline, status))
+        };
+        let found = self.read_unless_unchanged(request.number, needs_no_write).await?;
         if found["sha"] != *request.head {
             return Err(GitError::Unavailable("the merge request has just got a new head".into()));
         }
@@ -75,6 +87,17 @@ impl Host<'_> {
         self.write(Method::POST, format!("{}/statuses/{}", self.base, encoded(commit)), body, CommitStatuses)
             .await
             .map(drop)
+    }
+
+    /// Returns the key under which the session remembers the status of a pipeline.
+    fn subject_of(&self, pipeline: &Value) -> String {
+        format!("status {} {}", self.base, pipeline["id"])
+    }
+
+    fn is_shown(&self, pipeline: &Value, status: &GatesStatus) -> bool {
+        // A member can cancel a pending status. The pipeline then no longer waits for it.
+        let is_lost = !status.is_open && pipeline["status"] == "success";
+        !is_lost && self.session.recall(&self.subject_of(pipeline)) == Some(body_in(pipeline, status).to_string())
     }
 
     /// Returns whether an external pipeline has any status but ours. An earlier release of Konfidence may have created it.
@@ -102,15 +125,10 @@ impl Host<'_> {
                 "its pipeline {why}, and would take its result from the status of the gates alone; run a pipeline that has jobs"
             )));
         }
-        let mut body = body_of(status);
-        body["pipeline_id"] = pipeline["id"].clone();
-        body["ref"] = pipeline["ref"].clone();
-        let subject = format!("status {} {}", self.base, pipeline["id"]);
-        // A member can cancel a pending status. The pipeline then no longer waits for it.
-        let is_lost = !status.is_open && pipeline["status"] == "success";
-        if !is_lost && self.session.recall(&subject) == Some(body.to_string()) {
+        if self.is_shown(pipeline, status) {
             return Ok(());
         }
+        let (subject, body) = (self.subject_of(pipeline), body_in(pipeline, status));
         if status.is_open && pipeline["source"] == "external" && !self.has_other_status(pipeline, commit).await? {
             return Err(GitError::Refused("the external CI has not reported to its pipeline yet".into()));
         }

@@ -54,6 +54,13 @@ pub(super) struct Settings {
     pub(super) has_scheduled_merge: bool,
     /// GitHub's further rules for the branch `protected`.
     pub(super) rules: Vec<Value>,
+    /// Its rules for every branch.
+    pub(super) rules_for_all: Vec<Value>,
+    /// GitLab's push rules. `None`: its edition has none.
+    pub(super) push_rule: Option<Value>,
+    /// Whether git's own requests are refused for a rate limit.
+    pub(super) limits_git: bool,
+    pub(super) git_requests: usize,
     /// How many merges GitHub refuses after each one, because it has not caught up with the branch.
     pub(super) busy_after_merge: usize,
     pub(super) busy_for: usize,
@@ -145,6 +152,10 @@ impl Repository {
     }
 
     fn serve_git(&mut self, method: &Method, uri: &Uri, headers: &HeaderMap, body: &[u8]) -> Response {
+        self.settings.git_requests += 1;
+        if self.settings.limits_git {
+            return (StatusCode::TOO_MANY_REQUESTS, "Retry later\n").into_response();
+        }
         let mut backend = Command::new("git");
         backend.arg("http-backend").env("GIT_PROJECT_ROOT", self.folder.path()).env("GIT_HTTP_EXPORT_ALL", "1");
         backend

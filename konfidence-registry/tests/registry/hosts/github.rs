@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::double::{Pull, Repository};
+use super::double::{Pull, Repository, Settings};
 
 fn refusal(status: u16, message: &str) -> (u16, Value) {
     (status, json!({"message": message}))
@@ -56,13 +56,14 @@ fn whole(repository: &mut Repository, pull: &Pull) -> Value {
     answer
 }
 
-fn rules(branch: &str, further: &[Value]) -> Value {
+fn rules(branch: &str, settings: &Settings) -> Value {
     let checks = json!({"strict_required_status_checks_policy": true, "required_status_checks": [{"context": "konfidence/gates"}]});
     let rules = [
         json!({"type": "pull_request", "ruleset_id": 3, "parameters": {"allowed_merge_methods": ["merge", "rebase"]}}),
         json!({"type": "required_status_checks", "ruleset_id": 3, "parameters": checks}),
     ];
-    rules.into_iter().chain(further.iter().cloned()).filter(|_| branch == "protected").collect()
+    let of_branch = rules.iter().chain(&settings.rules).filter(|_| branch == "protected");
+    of_branch.chain(&settings.rules_for_all).cloned().collect()
 }
 
 fn of_pull(repository: &mut Repository, pull: &Pull, method: &str, rest: &[&str], body: &Value) -> (u16, Value) {
@@ -149,7 +150,7 @@ pub(super) fn answer(
             (200, json!({"protection": {"enabled": has_hidden_rule, "required_status_checks": checks}}))
         }
         ("GET", ["branches", _, "protection"]) => refusal(404, "Not Found"),
-        ("GET", ["rules", "branches", branch]) => (200, rules(branch, &settings.rules)),
+        ("GET", ["rules", "branches", branch]) => (200, rules(branch, settings)),
         ("GET", ["rulesets", "3"]) => (200, json!({"current_user_can_bypass": "never"})),
         ("POST", ["statuses", _]) if settings.lacks_permission_for_statuses => {
             refusal(403, "Resource not accessible by integration")

@@ -123,7 +123,10 @@ pub(super) fn answer(
     match (method, rest) {
         ("GET", []) => {
             let permissions = json!({"project_access": {"access_level": 30}});
-            (200, json!({"only_allow_merge_if_pipeline_succeeds": true, "permissions": permissions}))
+            (
+                200,
+                json!({"only_allow_merge_if_pipeline_succeeds": true, "default_branch": "main", "permissions": permissions}),
+            )
         }
         ("GET", ["repository", "branches", name]) => {
             (200, json!({"protected": *name == "protected", "can_push": *name != "protected"}))
@@ -132,7 +135,17 @@ pub(super) fn answer(
             let needed = if repository.settings.has_hidden_rule { 40 } else { 30 };
             (200, json!({"merge_access_levels": [{"access_level": needed}]}))
         }
-        ("GET", ["push_rule"]) => refusal(404, "404 Not Found"),
+        ("GET", ["push_rule"]) => {
+            repository.settings.push_rule.clone().map_or(refusal(404, "404 Not Found"), |rule| (200, rule))
+        }
+        ("GET", ["pipelines"]) if !query.contains_key("sha") => {
+            let all = repository.pipelines.iter().enumerate().rev().map(|(id, (number, _))| {
+                let is_held = repository.statuses.get(&id.to_string()).is_some_and(|state| state == "pending");
+                let status = if is_held { "running" } else { "success" };
+                json!({"id": id, "sha": commit_of(id), "ref": format!("refs/merge-requests/{number}/merge"), "status": status})
+            });
+            (200, all.collect())
+        }
         ("GET", ["pipelines"]) => {
             (200, json!([{"id": BRANCH_PIPELINE, "sha": query["sha"], "ref": "branch", "source": "push"}]))
         }
@@ -152,18 +165,13 @@ pub(super) fn answer(
                     && (query["state"] == "all" || !pull.is_closed)
             };
             let skipped = query.get("page").map_or(0, |page| 100 * (page.parse::<usize>().unwrap() - 1));
-            (
-                200,
-                repository
-                    .pulls
-                    .iter()
-                    .rev()
-                    .filter(fits)
-                    .skip(skipped)
-                    .take(100)
-                    .map(|it| listed(repository, it))
-                    .collect(),
-            )
+            let pulls: Vec<_> = repository.pulls.iter().rev().filter(fits).skip(skipped).take(100).cloned().collect();
+            let entry = |pull: &Pull| {
+                let mut entry = whole(repository, pull);
+                entry.as_object_mut().unwrap().remove("head_pipeline");
+                entry
+            };
+            (200, pulls.iter().map(entry).collect())
         }
         ("GET", ["repository", "commits", commit, "merge_requests"]) => {
             let merged = repository.pulls.iter().filter(|pull| pull.merge_commit.as_deref() == Some(commit));

@@ -1,11 +1,13 @@
 //! `GitProgram` against doubles of GitHub and GitLab that enforce their rules, and against real hosts.
 
 mod conformance;
+mod costs;
 mod double;
 mod github;
 mod gitlab;
 mod obstacles;
 mod openapi;
+mod push_rules;
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -13,12 +15,14 @@ use std::time::Duration;
 use std::{env, fs};
 
 use conformance::{FILES, propose};
+use costs::{awaiting_review, behind_a_gate, limit_of_git};
 use double::Double;
 use konfidence_registry::GitProgram;
 use konfidence_sdk::git::MergeOutcome::{Behind, Merged};
 use konfidence_sdk::git::RequiredChecks::{All, OfTheHost};
 use konfidence_sdk::git::{GatesStatus, Git, Remote};
 use obstacles::{external_ci, merges_in_a_row, old_answer, rules_against_merges, stack, without_jobs};
+use push_rules::rulesets_of_github;
 use real_apiserver::tools;
 
 fn program() -> GitProgram {
@@ -63,6 +67,10 @@ on_doubles! {
     v83_the_end_of_a_token_is_read_once: token_expiry on ["github", "gitlab"];
     v55_a_rule_that_cannot_be_read_is_not_known: hidden_rule on ["github"];
     v55_gitlab_tells_the_scopes_and_who_may_merge: rules_of_gitlab on ["gitlab"];
+    v120_merge_requests_that_await_a_review_share_a_list: awaiting_review on ["gitlab"];
+    v120_merge_requests_behind_a_gate_share_two_lists: behind_a_gate on ["gitlab"];
+    v120_a_rate_limit_of_git_pauses_the_fetches: limit_of_git on ["gitlab"];
+    v121_rulesets_are_held_against_our_commits: rulesets_of_github on ["github"];
 }
 
 async fn suite(double: &Double, git: &GitProgram) {

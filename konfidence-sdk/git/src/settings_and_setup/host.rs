@@ -4,6 +4,7 @@ use konfidence_sdk_core::internal::first_of;
 use konfidence_types::git::GitTarget;
 
 use self::HostFinding::{Broken, Fine, NotChecked, Warning};
+use super::push_rules::PushRule;
 use crate::all_pull_requests::MAX_PULL_REQUESTS;
 use crate::load::source::named_by;
 use crate::{Credentials, GitError};
@@ -25,6 +26,8 @@ pub struct BranchRules {
     pub dismisses_reviews: bool,
     /// Whether a skipped pipeline counts as successful. It cannot get the status.
     pub passes_skipped_pipelines: bool,
+    /// The rules about addresses, messages and names that the token does not bypass.
+    pub push_rules: Option<Vec<PushRule>>,
     /// The permissions that the token lacks for pull requests.
     pub lacking_permissions: Option<Vec<&'static str>>,
 }
@@ -76,6 +79,7 @@ impl HostSetup<'_> {
         findings.extend(self.of_pushes(rules, branch));
         findings.extend(of_gates(rules, target, has_pull_requests));
         findings.extend(self.of_signatures(rules, target));
+        findings.extend(self.of_push_rules(rules));
         findings.extend(self.names(|it| it.auto_merge).map(|stages| match rules.merge_obstacle {
             Some(None) => Fine(format!(
                 "no known protection rule of the branch {branch} prevents Konfidence from merging the pull \
@@ -146,6 +150,18 @@ impl HostSetup<'_> {
                 "whether the git token may push the commits for {stages} directly to the branch {branch}"
             )),
         })
+    }
+
+    /// Returns at most one finding for each rule.
+    fn of_push_rules(&self, rules: &BranchRules) -> Vec<HostFinding> {
+        let Some(rules) = &rules.push_rules else {
+            return vec![NotChecked("whether the git host restricts the addresses and messages of commits".into())];
+        };
+        let worst = |rule: &PushRule| {
+            let findings = self.stages.iter().filter_map(|(stage, target)| rule.finding(stage, target));
+            findings.min_by_key(|finding| !matches!(finding, Broken(_)))
+        };
+        rules.iter().filter_map(worst).collect()
     }
 
     fn of_signatures(&self, rules: &BranchRules, target: &GitTarget) -> Option<HostFinding> {
@@ -223,6 +239,7 @@ mod tests {
             requires_signatures: Some(false),
             merge_obstacle: Some(None),
             lacking_permissions: Some(Vec::new()),
+            push_rules: Some(Vec::new()),
             ..BranchRules::default()
         };
         change(&mut rules);

@@ -9,6 +9,7 @@ mod naming;
 mod objects;
 mod predecessor;
 mod proposal;
+mod push_rules;
 mod repetitions;
 mod repository;
 mod stages;
@@ -46,11 +47,13 @@ pub mod internal {
     pub use super::apps::*;
     pub use super::host::{BranchRules, HostFinding, HostSetup};
     pub use super::predecessor::{OtherPullRequest, commit_of_konfidence, other_pull_requests};
+    pub use super::push_rules::{PushRule, PushScope, PushSubject};
     pub use super::repetitions::said_once;
     pub use super::repository::{
         close_pull_request, examine_host, open_pull_request, prove, prove_access, remarks_on_host, secret_with,
     };
     pub use crate::configuration::text::{ChangedKey, Configuration, configuration_lines};
+    pub use crate::expiry::describe_grant_expiry;
     pub use crate::new_apps::APPS_JOINED;
     pub use crate::review::{Concerns, LandscapeStage, Review, RollbackReason, Run, review};
     pub use crate::signals::{OutageCause, Signals, failed_release};

@@ -84,3 +84,20 @@ fn v88_a_new_token_and_a_withdrawn_grant_count_in_one_poll() {
     fleet.wait(20);
     fleet.places().iter().for_each(|place| fleet.expect(place, "1-ok", "Ready=False"));
 }
+
+#[test]
+fn v120_a_pull_request_that_awaits_a_review_needs_no_fetch() {
+    let mut fleet = Fleet::new(&["cart"], "autoMerge: true, approval: false", false);
+    fleet.host.state().refuses_merges = true;
+    fleet.release("dev/cart", "2-ok");
+    fleet.wait(200);
+    fleet.host.state().own_fetches = 0;
+    fleet.wait(900);
+    assert!(fleet.says("prod/cart").contains("a review is missing"), "{}", fleet.says("prod/cart"));
+    assert_eq!(fleet.host.state().own_fetches, 0);
+
+    fleet.host.state().refuses_merges = false;
+    fleet.host.state().busy_merges = 100;
+    fleet.wait(20);
+    assert!(fleet.host.state().busy_merges < 100, "the merge is tried at the next poll");
+}
