@@ -7,13 +7,14 @@ use clap::{Args, ValueHint};
 use http::Uri;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::application::config::FILE;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_types::GoDuration;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Config};
 use serde_json::{Value, json};
 
 use super::cluster_name;
-use super::credentials::{MIN_LIFETIME, Token, ca_of, is_loopback};
+use super::credentials::{End, MIN_LIFETIME, Token, ca_of, is_loopback};
 use crate::admin::apply_value;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
@@ -54,8 +55,9 @@ pub(super) struct Grant {
     #[arg(long, value_name = "URL", value_parser = server_url)]
     cluster_url: Option<String>,
 
-    /// How long the ServiceAccount's token is valid
-    #[arg(long, value_name = "DURATION", default_value = "8760h")]
+    /// How long the ServiceAccount's token is valid. Where the API server does not allow a year, as on EKS and GKE,
+    /// the default gives a token that does not expire
+    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = parse_duration)]
     duration: GoDuration,
 
     /// Also allow the controllers to patch any Argo CD Application and Flux HelmRelease in the other cluster, so that
@@ -215,8 +217,7 @@ impl Grant {
     fn report(&self, grantee: &Grantee, url: &str, token: &Token) -> Result<(), Failure> {
         let Grantee { project, namespace, secret } = grantee;
         let name = &self.name;
-        let expires = token.expires;
-        if token.is_shortened {
+        if let End::Early(expires) = token.end {
             complain(format!(
                 "warning: the API server of {name} limits the lifetime of tokens, so this one expires early, at {expires:.0}"
             ));
@@ -236,7 +237,7 @@ impl Grant {
                 "secret": format!("{namespace}/{secret}"),
                 "key": self.key(),
                 "readOnly": !self.allow_refresh,
-                "tokenExpires": expires,
+                "tokenExpires": token.end.time(),
             }));
         }
         let access = if self.allow_refresh { "read and patch" } else { "read-only" };
@@ -244,7 +245,8 @@ impl Grant {
             "the project {project} has {access} access to the cluster {name} at {url}, as the ServiceAccount {ACCOUNT_NAMESPACE}/{project}"
         ))?;
         say(format!("stored its kubeconfig as {} in the Secret {namespace}/{secret}", self.key()))?;
-        say(format!("the token expires at {expires:.0}: run this again before then"))
+        let remedy = if token.end.time().is_some() { ": run this again before then" } else { " in that cluster" };
+        say(format!("the token {}{remedy}", token.end.describe()))
     }
 }
 
@@ -266,6 +268,8 @@ fn objects(project: &str, may_refresh: bool) -> [Value; 4] {
         {"apiGroups": [""], "resources": ["pods"], "verbs": read},
         {"apiGroups": ["apps"], "resources": ["daemonsets", "deployments", "statefulsets"], "verbs": read},
         {"apiGroups": ["batch"], "resources": ["cronjobs", "jobs"], "verbs": read},
+        {"apiGroups": ["argoproj.io"], "resources": ["rollouts"], "verbs": read},
+        {"apiGroups": ["flagger.app"], "resources": ["canaries"], "verbs": read},
         {"apiGroups": ["argoproj.io"], "resources": ["applications"], "verbs": refresh},
         {"apiGroups": ["helm.toolkit.fluxcd.io"], "resources": ["helmreleases"], "verbs": refresh},
         {"apiGroups": ["kustomize.toolkit.fluxcd.io"], "resources": ["kustomizations"], "verbs": read},

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use http::Uri;
-use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::RoleBinding;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
 use konfidence_types::cluster::lease::{RIVAL, TOKEN_EXPIRES};
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
@@ -21,7 +21,7 @@ use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
 use super::access::{Grant, Hub, object_name};
-use super::credentials::{MIN_LIFETIME, Token, ca_of, is_loopback};
+use super::credentials::{End, MIN_LIFETIME, Token, ca_of, is_loopback};
 use super::{cluster_name, cluster_of};
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
@@ -57,8 +57,8 @@ pub(super) struct Join {
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     hub_ca: Option<PathBuf>,
 
-    /// How long the token is valid
-    #[arg(long, value_name = "DURATION", default_value = "8760h")]
+    /// How long the token is valid. Where the API server does not allow a year, the default gives a token that does not expire
+    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = parse_duration)]
     token_lifetime: GoDuration,
 
     /// Revoke all earlier tokens, and give the name to the agent that first connects with the new one
@@ -129,13 +129,13 @@ impl Join {
         for former in others.iter().filter(is_new) {
             hub.delete(hub.api::<RoleBinding>(&former.namespace), &former.cluster).await?;
         }
-        let (token, expires) = self.issue(&hub).await?;
+        let Token { secret, end } = self.issue(&hub).await?;
         values["domains"]["agent"]["hub"] =
-            json!({"url": url, "ca": authority, "namespace": hub.namespace, "token": token});
+            json!({"url": url, "ca": authority, "namespace": hub.namespace, "token": secret});
         let text = format!("{HEADER}{}", serde_saphyr::to_string(&values).map_err(Failure::other)?);
         let written = file.set_len(0).and_then(|()| file.write_all(text.as_bytes()));
         written.map_err(|error| Failure::Other(format!("cannot write {}: {error}", path.display())))?;
-        self.report(&hub, &grants, &path, expires, is_first).await
+        self.report(&hub, &grants, &path, &end, is_first).await
     }
 
     /// Returns the grant for a landscape, which must be meant for this cluster and for no other.
@@ -195,19 +195,16 @@ impl Join {
         Ok((url, authority))
     }
 
-    /// Returns a new token and its end, which the Lease records.
-    async fn issue(&self, hub: &Hub<'_>) -> Result<(String, Timestamp), Failure> {
+    /// Returns a token, whose end the Lease records.
+    async fn issue(&self, hub: &Hub<'_>) -> Result<Token, Failure> {
         let (cluster, own, lifetime) = (hub.cluster, object_name(&self.name), self.token_lifetime.as_signed_duration());
-        let Token { secret, expires, is_shortened } = Token::request(cluster, &hub.namespace, &own, lifetime).await?;
-        if is_shortened {
-            let remedy = "docs/clusters/reference.md describes a token that does not";
-            complain(format!(
-                "warning: this API server limits the lifetime of tokens, so this one expires early; {remedy}"
-            ));
+        let token = Token::request(cluster, &hub.namespace, &own, lifetime).await?;
+        if matches!(token.end, End::Early(_)) {
+            complain("warning: this API server limits the lifetime of tokens, so this one expires early");
         }
         let leases = hub.api::<Lease>(&hub.namespace);
-        hub.apply(leases.clone(), &self.name, json!({"metadata": {"annotations": {TOKEN_EXPIRES.name(): expires}}}))
-            .await?;
+        let annotations = token.end.time().map_or(json!({}), |time| json!({TOKEN_EXPIRES.name(): time}));
+        hub.apply(leases.clone(), &self.name, json!({"metadata": {"annotations": annotations}})).await?;
         if self.revoke {
             let release = json!({"metadata": {"annotations": {RIVAL.name(): null}}, "spec": {"holderIdentity": null}});
             leases
@@ -215,7 +212,7 @@ impl Join {
                 .await
                 .map_err(|error| cluster.failure(error))?;
         }
-        Ok((secret, expires))
+        Ok(token)
     }
 
     async fn report(
@@ -223,7 +220,7 @@ impl Join {
         hub: &Hub<'_>,
         grants: &[Grant],
         path: &Path,
-        expires: Timestamp,
+        end: &End,
         is_first: bool,
     ) -> Result<(), Failure> {
         let (name, path) = (&self.name, path.display());
@@ -231,12 +228,13 @@ impl Join {
         if let Some(format) = self.output {
             let values = path.to_string();
             return format.print(
-                &json!({"cluster": name, "landscapes": landscapes, "valuesFile": values, "tokenExpires": expires}),
+                &json!({"cluster": name, "landscapes": landscapes, "valuesFile": values, "tokenExpires": end.time()}),
             );
         }
         say(format!(
-            "the cluster {name} may run {}; wrote {path}, whose token expires at {expires:.0}",
-            landscapes.join(", ")
+            "the cluster {name} may run {}; wrote {path}, whose token {}",
+            landscapes.join(", "),
+            end.describe()
         ))?;
         let action = if is_first { "install the agent" } else { "give the new values to the agent" };
         say(format!("next, as an admin of that cluster, {action}:"))?;

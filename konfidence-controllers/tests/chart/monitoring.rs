@@ -67,8 +67,9 @@ fn assert_exported(queries: &[String], exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 31] = [
+const CAUSES: [(&str, &str, &str, &str); 33] = [
     ("AgentSilent", "cluster_last_contact_timestamp_seconds", r#"cluster="eu""#, "60x20"),
+    ("AgentTokenExpiring", "cluster_token_expiry_timestamp_seconds", r#"cluster="eu""#, "86400x20"),
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -87,6 +88,7 @@ const CAUSES: [(&str, &str, &str, &str); 31] = [
     ("GitRepositoryFailing", "git_stages_failing", r#"repository="git.example/deploy",cause="AccessRefused""#, "50x20"),
     ("GitReleaseFailed", "git_releases_failed_total", "", "0x10 1x10"),
     ("GitTokenExpiring", "git_stages_token_expiring", r#"repository="git.example/deploy""#, "3x20"),
+    ("ClusterGrantExpiring", "git_stages_grant_expiring", r#"cluster="dev""#, "3x20"),
     ("GateOverridden", "gate_overrides_total", "", "0x10 1x10"),
     ("VerificationFailed", "verifications_failed_total", "", "0x10 1x10"),
     ("PolicyNotReady", "stage_policies", r#"reason="Invalid""#, "1x20"),
@@ -118,6 +120,7 @@ fn each_alert_fires_for_its_cause_and_no_other() {
     let (shell, rules) = (Shell::new(), json!({"groups": groups(&domains)}).to_string());
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();
-    fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();
+    fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests.as_slice()}).to_string())
+        .unwrap();
     shell.run("promtool check rules $T/rules; promtool test rules $T/tests");
 }

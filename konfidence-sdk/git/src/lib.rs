@@ -48,6 +48,7 @@ mod decide;
 mod domain;
 mod evidence;
 mod exchange;
+mod expiry;
 mod fault;
 mod fields;
 mod glob;

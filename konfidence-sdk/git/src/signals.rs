@@ -15,6 +15,8 @@ pub struct Signals {
     pub outage: Option<(String, OutageCause)>,
     /// Its repository, if the token for that expires soon.
     pub expiring_token: Option<String>,
+    /// One of its other clusters, if the token for that expires soon.
+    pub expiring_grant: Option<String>,
     /// Whether a rollback, or the pull request of a revert, has yet to reach git.
     pub awaits_return: bool,
 }
@@ -27,6 +29,7 @@ impl Signals {
             awaits_return: ledger.proposes_revert || !ledger.leftovers.is_empty() || Rollback::waiting(stage).is_some(),
             outage: ledger.outage.filter(|it| it.ended.is_none()).map(|it| (it.repository, it.cause)),
             expiring_token: ledger.token_expiry.map(|(repository, _)| repository),
+            expiring_grant: ledger.grant_expiry.map(|(cluster, _)| cluster),
         }
     }
 }

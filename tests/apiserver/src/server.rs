@@ -236,6 +236,8 @@ impl Layout {
             format!("--kubeconfig={}", kubeconfig(&self.directory, Role::Admin).display()),
             "--controllers=garbage-collector-controller,namespace-controller,clusterrole-aggregation-controller"
                 .to_owned(),
+            "--controllers=serviceaccount-token-controller".to_owned(),
+            format!("--service-account-private-key-file={}", path("service-accounts.key")),
             "--leader-elect=false".to_owned(),
             // As in a cluster: the administrator is exempt from the admission policies.
             "--use-service-account-credentials=true".to_owned(),

@@ -25,6 +25,12 @@ alerts:
     severity: warning
     summary: The token for the repository {{ $labels.repository }} expires within 14 days.
     remedy: Create a new token, and run `konfidence setup` with it in KONFIDENCE_GIT_TOKEN.
+  KonfidenceClusterGrantExpiring:
+    query: max by (cluster) (konfidence_git_stages_grant_expiring{$scope}) > 0
+    for: 10m
+    severity: warning
+    summary: The token with which a project reads the cluster {{ $labels.cluster }} expires within 14 days.
+    remedy: "`konfidence status -A` names the project. Run `konfidence cluster grant` for it again."
 panels:
 - title: Stages that cannot use their git repository
   query: max by (repository, cause) (konfidence_git_stages_failing{$scope}) > 0

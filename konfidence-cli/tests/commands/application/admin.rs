@@ -203,3 +203,24 @@ fn d265_doctor_has_flux_fetch_and_leaves_nothing_behind() {
     let lacking = admin.sh("kubectl -n shop-dev delete secret registry-login; konfidence doctor");
     assert_has(&lacking.stdout, &["needs the Secret registry-login"]);
 }
+
+#[test]
+fn v118_a_grant_outlasts_a_servers_limit_on_tokens() {
+    let start = |work| Admin::start(work, &["--service-account-max-token-expiration=24h"]);
+    let Some(admin) = Work::with(&[("app/a.yaml", CONFIG)]).and_then(start) else { return };
+    admin.sh("kubectl create namespace konfidence-system").ok();
+    let grant = "konfidence cluster grant dev --from-context test --project shop";
+    assert_has(&admin.sh(&format!("{grant} --duration 720h 2>&1")).ok(), &["expires early"]);
+    assert_eq!(admin.sh("kubectl -n konfidence-access get secrets -o name").ok(), "");
+
+    let said = admin.sh(grant).ok();
+    assert_has(&said, &["valid until you delete the Secret konfidence-access/shop-token-"]);
+    assert_eq!(admin.sh(grant).ok(), said);
+    admin
+        .sh(r"kubectl -n konfidence-system get secret git-shop -o 'jsonpath={.data.cluster\.dev}' | base64 -d >granted")
+        .ok();
+    let read = || admin.sh("kubectl --kubeconfig granted get pods -A");
+    eventually("the token works", || read().code == Some(0));
+    admin.sh("kubectl -n konfidence-access delete secrets --all").ok();
+    eventually("the token is revoked", || read().stderr.contains("logged in"));
+}

@@ -14,16 +14,17 @@ use prometheus_client::registry::Registry;
 
 use crate::metrics::{metric, sides};
 
-/// Maximum number of repositories that get a label of their own. The others count as [`OTHER`].
-const MAX_REPOSITORIES: usize = 64;
+/// Maximum number of repositories and clusters that get a label of their own. The others count as [`OTHER`].
+const MAX_LABELS: usize = 64;
 const OTHER: &str = "other";
 
 type Gauges<const N: usize> = Family<[(&'static str, String); N], Gauge>;
 
 pub(super) struct GitMetrics {
-    repositories: Mutex<BTreeSet<String>>,
+    labelled: Mutex<BTreeSet<String>>,
     failing: Gauges<2>,
     expiring: Gauges<1>,
+    expiring_grants: Gauges<1>,
     returns: Gauge,
     failures: Counter,
 }
@@ -31,9 +32,14 @@ pub(super) struct GitMetrics {
 impl GitMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
-            repositories: Mutex::default(),
+            labelled: Mutex::default(),
             failing: metric(registry, "git_stages_failing", "Stages that cannot read or write their repository"),
             expiring: metric(registry, "git_stages_token_expiring", "Stages whose token expires within 14 days"),
+            expiring_grants: metric(
+                registry,
+                "git_stages_grant_expiring",
+                "Stages whose token for another cluster expires within 14 days",
+            ),
             returns: metric(registry, "git_returns_waiting", "Rollbacks, and pull requests of reverts, that git lacks"),
             failures: metric(registry, "git_releases_failed", "Releases that have failed after Konfidence's commit"),
         };
@@ -41,26 +47,31 @@ impl GitMetrics {
             metrics.failing(OTHER, cause);
         }
         metrics.expiring(OTHER);
+        metrics.expiring_grants(OTHER);
         metrics
     }
 
     /// A label is never given up, so a Stage is always taken from the series to which it was added.
-    fn label(&self, repository: &str) -> (&'static str, String) {
-        let mut known = self.repositories.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() < MAX_REPOSITORIES && repository != OTHER {
-            known.insert(repository.into());
+    fn label(&self, name: &str) -> String {
+        let mut known = self.labelled.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() < MAX_LABELS && name != OTHER {
+            known.insert(name.into());
         }
         // The encoder does not escape the values of labels.
         let is_plain = |letter: char| letter.is_ascii_graphic() && !"\"\\".contains(letter);
-        ("repository", known.get(repository).map_or(OTHER.into(), |name| name.replace(|it| !is_plain(it), "_")))
+        known.get(name).map_or(OTHER.into(), |name| name.replace(|it| !is_plain(it), "_"))
     }
 
     fn failing(&self, repository: &str, cause: OutageCause) -> Gauge {
-        self.failing.get_or_create_owned(&[self.label(repository), ("cause", format!("{cause:?}"))])
+        self.failing.get_or_create_owned(&[("repository", self.label(repository)), ("cause", format!("{cause:?}"))])
     }
 
     fn expiring(&self, repository: &str) -> Gauge {
-        self.expiring.get_or_create_owned(&[self.label(repository)])
+        self.expiring.get_or_create_owned(&[("repository", self.label(repository))])
+    }
+
+    fn expiring_grants(&self, cluster: &str) -> Gauge {
+        self.expiring_grants.get_or_create_owned(&[("cluster", self.label(cluster))])
     }
 
     pub(super) fn count_stages(&self, change: &Change<Stage>) {
@@ -69,9 +80,10 @@ impl GitMetrics {
             return;
         }
         for (stage, sign) in both {
-            let Signals { outage, expiring_token, awaits_return } = Signals::of(stage);
+            let Signals { outage, expiring_token, expiring_grant, awaits_return } = Signals::of(stage);
             outage.map(|(repository, cause)| self.failing(&repository, cause).inc_by(sign));
             expiring_token.map(|repository| self.expiring(&repository).inc_by(sign));
+            expiring_grant.map(|cluster| self.expiring_grants(&cluster).inc_by(sign));
             self.returns.inc_by(sign * i64::from(awaits_return));
         }
     }

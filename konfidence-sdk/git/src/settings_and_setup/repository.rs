@@ -8,9 +8,10 @@ use konfidence_types::git::GitTarget;
 
 use super::host::{HostFinding, HostSetup};
 use super::{Checkout, Project};
+use crate::observe::apps::clusters_of;
 use crate::record::Record;
 use crate::versions::ExactVersions;
-use crate::{Credentials, Git, Remote, access};
+use crate::{Credentials, Git, Remote, access, expiry};
 
 /// Returns the project's Secret: the `stored` one, with the parts of `given` that are not empty.
 pub fn secret_with(project: &Project, url: &str, stored: Option<&Secret>, given: &Credentials) -> Secret {
@@ -80,16 +81,26 @@ pub async fn close_pull_request(
     Ok(Some(open.url))
 }
 
-/// Returns the findings about each branch of `stages` (V55). A repository on this machine has no host.
+/// Returns a warning for each cluster of `stages` whose token ends soon (V118).
+fn ending_grants(secret: &Secret, stages: &[(&str, &GitTarget)], now: Timestamp) -> Vec<HostFinding> {
+    let is_used = |cluster: &str| stages.iter().any(|(_, target)| clusters_of(target).contains(&cluster));
+    let warning = |(cluster, kubeconfig): (String, String)| {
+        let end = expiry::of_kubeconfig(&kubeconfig).filter(|end| expiry::is_near(*end, now))?;
+        Some(HostFinding::Warning(expiry::describe_grant_expiry(&cluster, end)))
+    };
+    access::kubeconfigs(secret).into_iter().filter(|(cluster, _)| is_used(cluster)).filter_map(warning).collect()
+}
+
+/// Returns the findings about the tokens and each branch of `stages` (V55). A repository on this machine has no host.
 pub async fn examine_host(
     git: &dyn Git,
     secret: &Secret,
     stages: &[(&str, &GitTarget)],
     now: Timestamp,
 ) -> Vec<HostFinding> {
+    let mut findings = ending_grants(secret, stages, now);
     let mut stages: Vec<_> = stages.iter().filter(|(_, target)| !target.url.starts_with("file:")).copied().collect();
     stages.sort_by_key(|(_, target)| &target.branch);
-    let mut findings = Vec::new();
     for on_branch in stages.chunk_by(|(_, one), (_, other)| one.branch == other.branch) {
         let (_, target) = on_branch[0];
         // The proof that a stage can be written has reported a Secret for another host.
@@ -101,15 +112,15 @@ pub async fn examine_host(
             rules: git.branch_rules(&remote).await,
             open_pull_requests: listed.map(|listed| listed.map(|all| all.len())),
         };
-        let expiry = git.token_expiry(&remote).await.map(|end| {
+        let token_end = git.token_expiry(&remote).await.map(|end| {
             let text = format!("the git token expires on {}", end.strftime("%F"));
-            if access::expires_soon(end, now) {
+            if expiry::is_near(end, now) {
                 HostFinding::Warning(format!("{text}; run `konfidence setup` with a new one in KONFIDENCE_GIT_TOKEN"))
             } else {
                 HostFinding::Fine(text)
             }
         });
-        for finding in setup.findings().into_iter().chain(expiry) {
+        for finding in setup.findings().into_iter().chain(token_end) {
             findings.extend((!findings.contains(&finding)).then_some(finding));
         }
     }

@@ -1,5 +1,7 @@
 //! The sentences below the table: why something has failed or waits, each said once (V40).
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::Abort;
 use konfidence_sdk_core::internal::marks::apps::InGit;
@@ -13,7 +15,7 @@ use serde::Serialize;
 
 use super::LandscapeStage;
 use super::cells::{self, State, reported};
-use crate::git::project::internal::{APPS_JOINED, flow_of};
+use crate::git::project::internal::{APPS_JOINED, describe_grant_expiry, flow_of};
 use crate::kernel::{Fact, Remedy};
 use crate::policy::{GateKind, StageGates};
 use crate::project::commands::with_project;
@@ -89,6 +91,13 @@ pub(super) fn of_token(stages: &[LandscapeStage]) -> Option<Note> {
         end.strftime("%F")
     );
     Some(Note { apps: Vec::new(), stage: String::new(), state: State::Running, text })
+}
+
+/// Returns a note for each other cluster whose token expires soon (V118).
+pub(super) fn of_grants(stages: &[LandscapeStage]) -> Vec<Note> {
+    let ending: BTreeSet<_> = stages.iter().filter_map(|stage| stage.ledger.grant_expiry.as_ref()).collect();
+    let texts = ending.into_iter().map(|(cluster, end)| describe_grant_expiry(cluster, *end));
+    texts.map(|text| Note { apps: Vec::new(), stage: String::new(), state: State::Running, text }).collect()
 }
 
 /// Combines the problems and remarks that a Stage reports, mainly in its conditions, into a single note.

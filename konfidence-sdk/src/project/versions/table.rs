@@ -143,6 +143,7 @@ pub fn table(
     }));
     table.notes.extend(templates.iter().flat_map(|template| notes::of_new_apps(template)));
     table.notes.extend(notes::of_token(stages));
+    table.notes.extend(notes::of_grants(stages));
     notes::merge(&mut table.notes);
     table.notes.splice(..0, builder.first_notes);
     table.decisions.sort_by_key(|review| review.rollback.is_none());

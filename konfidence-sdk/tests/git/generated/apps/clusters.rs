@@ -11,13 +11,13 @@ use crate::host::URL;
 /// Each cluster, and its stage.
 pub(super) const CLUSTERS: [(&str, &str); 4] = [("dev", "dev"), ("staging", "staging"), ("eu", "prod"), ("us", "prod")];
 
-/// The kubeconfig of a cluster is its name.
+/// The kubeconfig of a cluster is its name, which a token may follow.
 #[derive(Default)]
 pub(super) struct Caches(Mutex<BTreeMap<String, ClusterCache>>);
 
 impl Clusters for Caches {
     fn watch(&self, kubeconfig: Option<&str>) -> ClusterCache {
-        self.0.lock().unwrap().entry(kubeconfig.unwrap().into()).or_default().clone()
+        self.0.lock().unwrap().entry(kubeconfig.unwrap().split(' ').next().unwrap().into()).or_default().clone()
     }
 }
 

@@ -1,6 +1,7 @@
 //! A repository with apps in three stages and four clusters, under all domains that take part.
 
 mod clusters;
+mod grants;
 mod histories;
 mod polls;
 mod stories;
