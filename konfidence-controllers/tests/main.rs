@@ -8,3 +8,4 @@ mod cluster;
 mod controllers;
 mod routing;
 mod upgrades;
+mod watched_clusters;

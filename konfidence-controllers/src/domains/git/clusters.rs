@@ -14,6 +14,7 @@ use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::retry_after;
 use crate::domains::kubeconfig;
 
 /// Time between two requests that prove the link and the token. A watch notices the loss of neither.
@@ -51,7 +52,7 @@ impl WatchedClusters {
     async fn list(&self, kubeconfig: Option<&str>, kind: &GroupVersionKind) -> Result<Vec<Value>, String> {
         let client =
             client_for(self.own.get(), kubeconfig).await.map_err(|error| format!("it {}", describe(&error)))?;
-        let api = Api::<DynamicObject>::all_with(client, &ApiResource::from_gvk(kind));
+        let api = Api::<DynamicObject>::all_with(retry_after::obeying(&client), &ApiResource::from_gvk(kind));
         match timeout(TIMEOUT, api.list(&ListParams::default())).await.map_err(|_| "timed out")? {
             Ok(listed) => Ok(listed.iter().map(|object| json!(object)).collect()),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(Vec::new()),
@@ -152,6 +153,8 @@ async fn connect(kubeconfig: &str) -> Result<Client, ProbeError> {
 async fn ping(client: &Client) -> Result<(), ProbeError> {
     match timeout(TIMEOUT, client.list_core_api_versions()).await.map_err(|_| silence())? {
         Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => Err(ProbeError::Unauthorized),
+        // A busy server has accepted the token before it says so.
+        Err(kube::Error::Api(status)) if status.code == 429 => Ok(()),
         answer => answer.map(drop).map_err(|error| kubeconfig::unreachable(&error)),
     }
 }
@@ -192,7 +195,7 @@ fn status_code(error: &watcher::Error) -> Option<u16> {
 
 async fn follow_kind(client: &Client, resource: ApiResource, cache: &ClusterCache) -> ProbeError {
     let kind = &resource.kind;
-    let api = Api::<DynamicObject>::all_with(client.clone(), &resource);
+    let api = Api::<DynamicObject>::all_with(retry_after::obeying(client), &resource);
     // A page is parsed whole. A short watch ends before a load balancer drops it silently.
     let begin = || watcher(api.clone(), watcher::Config::default().page_size(100).timeout(120)).boxed();
     let mut events = begin();
@@ -212,6 +215,8 @@ async fn follow_kind(client: &Client, resource: ApiResource, cache: &ClusterCach
             }
             Err(error) => match status_code(&error) {
                 Some(401) => return ProbeError::Unauthorized,
+                // The client has waited for it as long as a soak may go unobserved.
+                Some(429) if !matches!(error, watcher::Error::WatchError(_)) => return kubeconfig::unreachable(&error),
                 Some(code @ (403 | 404)) => {
                     if code == 403 {
                         cache.forbid(kind);

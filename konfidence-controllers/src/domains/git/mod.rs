@@ -2,12 +2,14 @@
 
 pub(super) mod clusters;
 mod metrics;
+mod retry_after;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_kube::process::Controller;
 use konfidence_registry::GitProgram;
+use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::git::{AllPullRequests, GitReleases, NewApps, Settings};
 use konfidence_sdk::kernel::{ApiVerb, Permission};
 use konfidence_sdk::policy::Policies;
@@ -32,13 +34,20 @@ struct Flags {
     #[arg(long, env = "KONFIDENCE_GIT_PLAIN")]
     git_plain: bool,
 
-    /// Git: seconds between two reads of a repository with apps [default: 20]
-    #[arg(long, env = "KONFIDENCE_GIT_INTERVAL", value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
-    git_interval: Option<u64>,
+    /// Git: time between two reads of a repository with apps; a number without a unit means seconds [default: 20]
+    #[arg(long, env = "KONFIDENCE_GIT_INTERVAL", value_name = "DURATION", value_parser = interval)]
+    git_interval: Option<Duration>,
 
     /// Git: create the Stages of new apps, in the projects that were set up with --auto-join
     #[arg(long, env = "KONFIDENCE_GIT_AUTO_JOIN")]
     git_auto_join: bool,
+}
+
+fn interval(text: &str) -> Result<Duration, &'static str> {
+    let with_unit = || Some(parse_duration(text).ok()?.as_signed_duration().unsigned_abs());
+    let interval = text.parse().ok().map(Duration::from_secs).or_else(with_unit);
+    let allowed = Duration::from_secs(1)..=Duration::from_mins(1);
+    interval.filter(|interval| allowed.contains(interval)).ok_or("a duration from 1s to 1m is expected")
 }
 
 impl Assemble for Flags {
@@ -50,8 +59,7 @@ impl Assemble for Flags {
         let git = Arc::new(GitProgram::default().allowing_plain(self.git_plain || context.embedded_registry.is_some()));
         let releases = vectors(context).into_iter().fold(GitReleases::new(git, settings), GitReleases::with_vectors);
         let clusters = Arc::new(clusters::WatchedClusters::default());
-        let releases =
-            self.git_interval.map(Duration::from_secs).into_iter().fold(releases, GitReleases::with_interval);
+        let releases = self.git_interval.into_iter().fold(releases, GitReleases::with_interval);
         let releases = releases.with_clusters(clusters.clone());
         let all_pull_requests = AllPullRequests::new(releases.clone());
         let connected = releases.clone();
