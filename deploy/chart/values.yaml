@@ -178,6 +178,7 @@ resources:
   requests: {cpu: 50m, memory: 128Mi}
 podLabels: {}
 podAnnotations: {}
+# On OpenShift, the ids 65532 are left out.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -189,7 +190,7 @@ tolerations: []
 affinity: {}
 
 # The Konfidence API and its console: see docs/console/install.md. It shares the image, `logLevel` and the pod's settings
-# from `podLabels` on, but none of the values that begin with `extra`.
+# from `podLabels` on, and of the values that begin with `extra` only HTTPS_PROXY, HTTP_PROXY and NO_PROXY in `extraEnv`.
 api:
   enabled: false
   # The URL by which users reach it, such as https://konfidence.example.

@@ -124,6 +124,30 @@ What one process needs because of its domains' `flags`, `switches`, `reaches`, `
 {{- end }}
 {{- end }}
 
+{{/* The ports of a NetworkPolicy's rule for DNS. OpenShift's DNS pods listen on 5353, and a policy sees the pod's port. */}}
+{{- define "konfidence.dnsPorts" }}
+{{- range list 53 5353 }}
+    - {protocol: UDP, port: {{ . }}}
+    - {protocol: TCP, port: {{ . }}}
+{{- end }}
+{{- end }}
+
+{{/* The proxy that `extraEnv` names, as JSON `{env, ports}`. The port of one that comes from a Secret is not known. Takes $. */}}
+{{- define "konfidence.proxy" }}
+{{- $env := list }}
+{{- $ports := list }}
+{{- range .Values.extraEnv }}
+  {{- if has (upper .name) (list "HTTPS_PROXY" "HTTP_PROXY" "NO_PROXY") }}
+    {{- $env = append $env . }}
+    {{- if and .value (ne (upper .name) "NO_PROXY") }}
+      {{- $named := regexFind ":[0-9]+/?$" .value | trimAll ":/" }}
+      {{- $ports = append $ports ($named | default (hasPrefix "https:" .value | ternary 443 80) | int) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- dict "env" $env "ports" $ports | toJson }}
+{{- end }}
+
 {{/* The annotations of a service account, after its metadata. */}}
 {{- define "konfidence.accountAnnotations" }}
 {{- with include "konfidence.texts" (list .) }}

@@ -201,3 +201,14 @@ subjects:
   {{- end }}
 {{- end }}
 {{- end }}
+
+{{/* The pods' securityContext as JSON. OpenShift gives each namespace its own user ids, and refuses a pod with the default one. */}}
+{{- define "konfidence.podSecurityContext" }}
+{{- $context := deepCopy (.Values.podSecurityContext | default dict) }}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+  {{- range list "runAsUser" "runAsGroup" }}
+    {{- if eq (int (get $context .)) 65532 }}{{ $_ := unset $context . }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- toJson $context }}
+{{- end }}

@@ -2,6 +2,7 @@
 {{- $release := include "konfidence.release" . | fromJson }}
 {{- $api := .Values.api }}
 {{- $image := .Values.image }}
+{{- $proxy := include "konfidence.proxy" . | fromJson }}
 {{- $name := printf "%s-api" .Release.Name }}
 {{- $labels := printf "%s\napp.kubernetes.io/component: api" (include "konfidence.labels" .) }}
 {{- if eq (empty $api.tlsSecret) (not $api.behindProxy) }}
@@ -74,7 +75,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
-      securityContext: {{ toJson .Values.podSecurityContext }}
+      securityContext: {{ include "konfidence.podSecurityContext" $ }}
       {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" $volumes "initContainers" $helper.containers) (pick .Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}
@@ -92,6 +93,9 @@ spec:
         env:
         - name: RUST_LOG
           value: {{ quote .Values.logLevel }}
+        {{- range $proxy.env }}
+        - {{ toJson . }}
+        {{- end }}
         {{- with $mounts }}
         volumeMounts: {{ toJson . }}
         {{- end }}
@@ -141,13 +145,12 @@ spec:
   {{- if or $api.oidc.issuer $registries }}
   egress:
   - ports:
-    - {protocol: UDP, port: 53}
-    - {protocol: TCP, port: 53}
+    {{- include "konfidence.dnsPorts" $ }}
   {{- range $identity.egress }}
   - {{ toJson . }}
   {{- end }}
   - ports:
-    {{- range $api.egressPorts }}
+    {{- range concat $api.egressPorts $proxy.ports | uniq }}
     - {protocol: TCP, port: {{ . }}}
     {{- end }}
     {{- with $api.egressPeers }}

@@ -33,18 +33,14 @@ spec:
     {{- end }}
   {{- end }}
   egress:
-  # OpenShift's DNS pods listen on 5353, and a policy sees the pod's port.
   - ports:
-    {{- range list 53 5353 }}
-    - {protocol: UDP, port: {{ . }}}
-    - {protocol: TCP, port: {{ . }}}
-    {{- end }}
+    {{- include "konfidence.dnsPorts" $ }}
   {{- range $network.outgoing }}
   - {{ toJson . }}
   {{- end }}
   {{- if $network.registries }}
   - ports:
-    {{- range $network.registries.ports }}
+    {{- range concat $network.registries.ports (include "konfidence.proxy" $ | fromJson).ports | uniq }}
     - {protocol: TCP, port: {{ . }}}
     {{- end }}
     {{- with $network.registries.peers }}

@@ -26,7 +26,7 @@ spec:
       serviceAccountName: {{ .account }}
       restartPolicy: Never
       enableServiceLinks: false
-      securityContext: {{ toJson $.Values.podSecurityContext }}
+      securityContext: {{ include "konfidence.podSecurityContext" $ }}
       {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets) (pick $.Values "priorityClassName" "nodeSelector" "tolerations") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}

@@ -23,7 +23,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
-      securityContext: {{ toJson $.Values.podSecurityContext }}
+      securityContext: {{ include "konfidence.podSecurityContext" $ }}
       {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "initContainers" $network.containers "volumes" (concat $network.volumes ($.Values.extraVolumes | default list))) (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}

@@ -62,7 +62,12 @@ impl Reply {
 }
 
 /// The client for the issuer's endpoints. It follows no redirection, which could lead anywhere (W54).
-pub(super) struct Http(reqwest::Client);
+pub(super) struct Http {
+    /// It follows `HTTPS_PROXY` and `NO_PROXY`.
+    remote: reqwest::Client,
+    /// For loopback addresses, which may lack TLS, so that a proxy would see the tokens.
+    direct: reqwest::Client,
+}
 
 impl Http {
     pub(super) fn new(ca_file: Option<&Path>) -> Result<Self, String> {
@@ -77,20 +82,24 @@ impl Http {
         }
         let tls = konfidence_registry::tls_config(&roots, ca_file.is_none())
             .map_err(|error| format!("--oidc-ca-file: {error}"))?;
-        let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIMEOUT);
-        let builder =
-            builder.tls_backend_preconfigured(tls).user_agent(concat!("konfidence/", env!("CARGO_PKG_VERSION")));
-        builder.no_proxy().build().map(Self).map_err(|error| chain(&error))
+        let builder = || {
+            let builder =
+                reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIMEOUT);
+            builder.tls_backend_preconfigured(tls.clone()).user_agent(concat!("konfidence/", env!("CARGO_PKG_VERSION")))
+        };
+        let remote = builder().build().map_err(|error| chain(&error))?;
+        let direct = builder().no_proxy().build().map_err(|error| chain(&error))?;
+        Ok(Self { remote, direct })
     }
 
     pub(super) async fn get(&self, url: &str, token: Option<&str>) -> Answer<Value> {
-        self.send(token.into_iter().fold(self.0.get(url), RequestBuilder::bearer_auth)).await?.json()
+        self.send(token.into_iter().fold(self.remote.get(url), RequestBuilder::bearer_auth)).await?.json()
     }
 
     /// Posts a form, with a user and a password for basic authentication if there is a `login`.
     pub(super) async fn post(&self, url: &str, form: &[(&str, &str)], login: Option<[&str; 2]>) -> Answer<Reply> {
         let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
-        let mut request = self.0.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
+        let mut request = self.remote.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
         if let Some(login) = login {
             let [user, password] =
                 login.map(|text| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>());
@@ -114,7 +123,8 @@ impl Http {
         if !is_confidential(&url) {
             return Err(Problem::unavailable(format!("{url} does not use https")));
         }
-        let (mut received, mut body) = (self.0.execute(request).await.map_err(failed)?, Vec::new());
+        let client = if url.host_str().is_some_and(is_loopback) { &self.direct } else { &self.remote };
+        let (mut received, mut body) = (client.execute(request).await.map_err(failed)?, Vec::new());
         while let Some(chunk) = received.chunk().await.map_err(failed)? {
             body.extend(chunk);
             if body.len() > MAX_ANSWER {

@@ -7,6 +7,8 @@ use browser::{Api, Process, until};
 use real_apiserver::tools;
 use serde_json::json;
 use tempfile::TempDir;
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpListener;
 
 use crate::installation::{Installation, attempt, binary, free_port};
 
@@ -49,6 +51,56 @@ fn w120_an_older_cluster_needs_a_choice_of_impersonation() {
     let (none, unrestricted) = (render("none").unwrap(), render("unrestricted").unwrap());
     assert!(none.contains("- --read-only") && !none.contains("impersonate"));
     assert!(unrestricted.contains(r#""verbs":["impersonate"]"#) && !unrestricted.contains("--read-only"));
+}
+
+#[test]
+fn w54_the_chart_fits_openshift_and_a_proxy() {
+    if !tools::has(&["helm"], "the chart's api") {
+        return;
+    }
+    let folder = TempDir::new().unwrap();
+    let render = |options: &str| {
+        let values = "api.enabled=true,api.behindProxy=true,api.publicUrl=https://k.example,api.impersonation=none,\
+                      api.oidc.issuer=https://id.example,api.oidc.clientId=k,extraEnv[0].name=OVEN,\
+                      extraEnv[1].name=HTTPS_PROXY,extraEnv[1].value=http://proxy.example:3128";
+        attempt(folder.path(), &format!("helm template k deploy/chart --set '{values}' {options}")).unwrap()
+    };
+    let api = render("--show-only templates/api.yaml");
+    for part in ["{protocol: UDP, port: 5353}", "{protocol: TCP, port: 3128}", "HTTPS_PROXY", "runAsUser"] {
+        assert!(api.contains(part) && !api.contains("OVEN"), "{part}: {api}");
+    }
+    let openshift = "--api-versions security.openshift.io/v1";
+    assert!(!render(openshift).contains("65532"));
+    assert!(render(&format!("{openshift} --set podSecurityContext.runAsUser=1000")).contains(r#""runAsUser":1000"#));
+}
+
+#[tokio::test]
+async fn w54_the_issuer_is_reached_through_the_proxy() {
+    let folder = TempDir::new().unwrap();
+    let (proxy, port) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), free_port());
+    let kubeconfig = "current-context: a\ncontexts: [{name: a, context: {cluster: a}}]\n\
+                      clusters: [{name: a, cluster: {server: 'http://127.0.0.1:1'}}]";
+    fs::write(folder.path().join("api"), kubeconfig).unwrap();
+    let flags = format!(
+        "--listen 127.0.0.1:{port} --public-url http://127.0.0.1:{port} --oidc-issuer https://id.example --oidc-client-id k"
+    );
+    let mut command = binary(folder.path());
+    command.args(flags.split(' '));
+    command.env("HTTPS_PROXY", format!("http://{}", proxy.local_addr().unwrap())).env("NO_PROXY", "");
+    let mut process = Process::start(&mut command);
+    process.after("listening").await;
+    let api = Api::new(&format!("http://127.0.0.1:{port}"));
+    let first_bytes = async {
+        let mut request = [0; 22];
+        proxy.accept().await.unwrap().0.read_exact(&mut request).await.unwrap();
+        request
+    };
+    let request = tokio::select! {
+        biased;
+        request = first_bytes => request,
+        reply = api.send("GET", "/auth/login", "") => panic!("{reply:?}"),
+    };
+    assert_eq!(&request, b"CONNECT id.example:443");
 }
 
 pub(crate) async fn tls_is_reloaded_and_namespaces_confine(it: &Installation) {

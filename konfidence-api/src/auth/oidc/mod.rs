@@ -61,6 +61,18 @@ impl Metadata {
         let url = url.filter(|url| matches!(url.scheme(), "https" | "http"));
         url.ok_or_else(|| Problem::unavailable(format!("the issuer names no {name}")))
     }
+
+    /// Returns whether the issuer would refuse a sign-in for a `scope` that other providers need.
+    ///
+    /// Entra and Google have neither scope unless they list it. Others, such as Okta, take scopes that they do not list.
+    fn refuses(&self, scope: &str) -> bool {
+        let is_entra = self.document["cloud_instance_name"].is_string();
+        let is_google = self.document["issuer"] == "https://accounts.google.com";
+        let listed = self.document["scopes_supported"].as_array();
+        (is_entra || is_google)
+            && matches!(scope, "groups" | "offline_access")
+            && listed.is_some_and(|listed| listed.iter().all(|known| known != scope))
+    }
 }
 
 pub(crate) struct Provider {
@@ -90,9 +102,11 @@ impl Provider {
 
     /// Begins a sign-in, and returns the URL at the issuer that the browser goes to.
     pub(super) async fn begin(&self, browser: &str, page: &str, now: Timestamp) -> Answer<String> {
-        let mut url = self.metadata(METADATA_LIFETIME).await?.endpoint("authorization_endpoint")?;
+        let metadata = self.metadata(METADATA_LIFETIME).await?;
+        let mut url = metadata.endpoint("authorization_endpoint")?;
         let attempt = SignInAttempt::begin(browser, page, now);
         let scopes = self.flags.scopes.iter().map(String::as_str).filter(|scope| !matches!(*scope, "" | "openid"));
+        let scopes = scopes.filter(|scope| !metadata.refuses(scope));
         url.query_pairs_mut().extend_pairs([
             ("response_type", "code"),
             ("client_id", &self.client_id),

@@ -119,6 +119,7 @@ impl Issuer {
             _ => json!({
                 "issuer": url, "authorization_endpoint": url, "token_endpoint": format!("{url}/token"), "jwks_uri": url,
                 "userinfo_endpoint": format!("{url}/info"), "keys": [{"kty": "odd"}, published.as_verification_key()],
+                "scopes_supported": ["openid", "profile", "email", "offline_access"], "cloud_instance_name": state["cloud"],
             }),
         }
     }
@@ -197,5 +198,20 @@ async fn w41_a_refusal_has_the_providers_description() {
             .finish(Some("browser"), &issuer.callback(more).await, NOW + Duration::from_secs(seconds))
             .await;
         assert!(refused.err().unwrap().detail.contains(expected), "{expected}");
+    }
+}
+
+#[tokio::test]
+async fn w41_only_entra_is_not_asked_for_the_scope_groups() {
+    let issuer = Issuer::start().await;
+    for (cloud, expected) in [
+        (json!("microsoftonline.com"), "openid email offline_access api://console/read"),
+        (Value::Null, "openid email groups offline_access api://console/read"),
+    ] {
+        issuer.set("cloud", cloud);
+        let mut provider = issuer.provider();
+        provider.flags.scopes = ["email", "groups", "offline_access", "api://console/read"].map(String::from).into();
+        let url: Url = provider.begin("browser", "/", NOW).await.unwrap().parse().unwrap();
+        assert_eq!(url.query_pairs().find(|(name, _)| name == "scope").unwrap().1, expected);
     }
 }
