@@ -660,8 +660,8 @@ spec:
       ''rolled-back'', ''journal'', ''outdated'', ''recalled'', ''returned'', ''unproven'',
       ''active-checks'', ''activated'', ''attended'', ''taken-back'', ''in-git'', ''adoption'',
       ''versions'', ''passed'', ''held'', ''version-history'', ''rollback-requested'',
-      ''rollback-started'', ''overtaken-allowance''] .exists(key, ''konfidence.cloud/''
-      + key in variables.changedAnnotations))'
+      ''rollback-started'', ''overtaken-allowance'', ''failed-vectors''] .exists(key,
+      ''konfidence.cloud/'' + key in variables.changedAnnotations))'
     message: what the policies of a Stage record on it is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
     reason: Forbidden
