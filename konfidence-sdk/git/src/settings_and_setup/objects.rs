@@ -157,6 +157,8 @@ impl Project {
             {"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]},
             {"apiGroups": ["apps"], "resources": ["daemonsets", "deployments", "statefulsets"], "verbs": ["list"]},
             {"apiGroups": ["batch"], "resources": ["cronjobs", "jobs"], "verbs": ["list"]},
+            {"apiGroups": ["argoproj.io"], "resources": ["rollouts"], "verbs": ["list"]},
+            {"apiGroups": ["flagger.app"], "resources": ["canaries"], "verbs": ["list"]},
         ]);
         for namespace in namespaces {
             objects.extend(grant(namespace, &format!("{release}-list-pods"), &rules, &self.accounts()));
