@@ -93,6 +93,25 @@ spec:
                     changes:
                       description: The first few versions that it changed, if it was released through git.
                       type: string
+                    comments:
+                      description: What those users wrote with their approvals and votes.
+                      items:
+                        description: The comment of an approval or a vote.
+                        properties:
+                          by:
+                            description: Its author.
+                            type: string
+                          text:
+                            description: Its text.
+                            type: string
+                        required:
+                        - by
+                        - text
+                        type: object
+                      type: array
+                    commit:
+                      description: The id of the commit that brought it to the stage's branch.
+                      type: string
                     deletedAt:
                       description: When the Stage was found deleted after it.
                       format: date-time
@@ -118,6 +137,9 @@ spec:
                       type: integer
                     link:
                       description: The page of its commit or pull request, if it was released through git.
+                      type: string
+                    mergedBy:
+                      description: "The account on the git host that merged the commit. Absent: it was pushed, or the host did not say."
                       type: string
                     overrides:
                       description: The overrides by which it passed closed gates.
@@ -150,6 +172,9 @@ spec:
                       type: string
                     promotion:
                       description: "Name of the promotion, or of the Preparation. Absent: none is known to have written it."
+                      type: string
+                    pullRequest:
+                      description: The URL of Konfidence's pull request with that commit.
                       type: string
                     reason:
                       description: That user's reason, or else the comment of the approval.

@@ -182,6 +182,11 @@ spec:
                     page:
                       description: The path of the console's page on which a reader can act.
                       type: string
+                    pullRequest:
+                      description: >-
+                        The URL of the pull request that waits for a merge. The message then links to
+                        that, and not to `page`.
+                      type: string
                     stage:
                       description: The stage as `LANDSCAPE/NAME` or `Order/NAME`.
                       type: string
@@ -272,6 +277,11 @@ spec:
                           type: string
                         page:
                           description: The path of the console's page on which a reader can act.
+                          type: string
+                        pullRequest:
+                          description: >-
+                            The URL of the pull request that waits for a merge. The message then links to
+                            that, and not to `page`.
                           type: string
                         stage:
                           description: The stage as `LANDSCAPE/NAME` or `Order/NAME`.

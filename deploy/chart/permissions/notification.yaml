@@ -46,6 +46,13 @@ rules:
 - apiGroups:
   - konfidence.cloud
   resources:
+  - gaterecords
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - konfidence.cloud
+  resources:
   - landscapes
   verbs:
   - list
