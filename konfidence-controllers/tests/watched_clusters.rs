@@ -1,5 +1,7 @@
 //! The watches of an observed cluster whose API server is busy.
 
+#![allow(clippy::unwrap_used, reason = "clippy knows tests by their attribute only")]
+
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -77,7 +77,7 @@ pub struct GitTarget {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 200))]
     pub author: Option<String>,
-    /// The first line of a commit's message, in which `{action}`, `{stage}` and `{versions}` are replaced.
+    /// A commit's title and further lines, in which `{action}`, `{stage}` and `{versions}` are replaced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 500))]
     pub message: Option<String>,
@@ -175,7 +175,7 @@ pub struct GitField {
     /// The path in the document, such as `images[name=web].newTag`. Absent: the line that ends with `# konfidence: COMPONENT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// The form of the value, with `{tag}` and `{digest}` for an image, or `{version}` for a chart. Absent: `{tag}`.
+    /// The form of the value, with `{tag}` and `{digest}` or `{sha256}` for an image, or `{version}` for a chart. Absent: `{tag}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The image without its tag, by which its pods are recognized. Absent: an image with the component's name.

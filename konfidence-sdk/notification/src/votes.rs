@@ -21,8 +21,8 @@ pub(super) fn lacks_votes(
         let members = votes
             .map(|vote| &vote.author)
             .filter(|author| gate.groups.is_empty() || gate.groups.iter().any(|group| author.groups.contains(group)));
-        let voters: BTreeSet<_> = members.map(|author| &author.name).collect();
-        voters.len() < usize::try_from(gate.required).unwrap_or(0)
+        let names: BTreeSet<_> = members.map(|author| &author.name).collect();
+        names.len() < usize::try_from(gate.required).unwrap_or(0)
     };
     let covering =
         policies.iter().filter(|it| !it.spec.lifted && it.spec.target.covers(&target.landscape, &target.name));

@@ -95,5 +95,5 @@ pub(super) async fn limit_of_git(double: &Double, git: &GitProgram) {
     double.repository().settings.limits_git = true;
     assert!(git.head(&double.main, Duration::ZERO).await.unwrap_err().to_string().contains("rate limit"));
     double.repository().settings.limits_git = false;
-    git.head(&double.main, Duration::ZERO).await.expect_err("the host is left alone");
+    assert!(git.head(&double.main, Duration::ZERO).await.is_err(), "the host is left alone");
 }

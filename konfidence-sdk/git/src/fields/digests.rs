@@ -1,7 +1,7 @@
 //! The keys that pin an image by its digest beside its tag, such as `digest`, `sha` and `imageDigest` (V113).
 
 /// The endings of such keys, in lower case.
-const ENDINGS: [&str; 4] = ["digest", "sha", "sha256", "shasum"];
+const ENDINGS: [&str; 5] = ["digest", "hash", "sha", "sha256", "shasum"];
 
 fn without_ending<'a>(key: &'a str, endings: &[&str]) -> Option<&'a str> {
     let lower = key.to_ascii_lowercase();

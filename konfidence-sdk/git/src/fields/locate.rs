@@ -80,7 +80,8 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
     let value = &text[place.span.clone()];
     if value.starts_with('*') && place.is_bare {
         return Err(refusal(
-            "the field points to a YAML alias; change its `path` to the value that defines the anchor",
+            "the field points to a YAML alias; write the version itself there, or, if the anchor is in the same stage, \
+             change the field's `path` to that",
         ));
     }
     let mismatch = || {

@@ -27,10 +27,32 @@ pub(super) fn all(text: &str) -> Vec<Mark<'_>> {
     let marks = comments.filter_map(|comment| {
         let (component, end) = (comment.get(1)?.as_str(), comment.get(0)?.start());
         let start = text[..end].rfind('\n').map_or(0, |end| end + 1);
-        let words = words(text[start..end].trim_end(), component).into_iter();
+        // A line that is commented out marks nothing.
+        let code = Some(without_comments(&text[start..end])).filter(|code| !code.is_empty())?;
+        let words = words(code, component).into_iter();
         Some(Mark { component, words: words.map(|word| start + word.start..start + word.end).collect() })
     });
     marks.collect()
+}
+
+/// Returns a line without the comments at its end. They often name other versions, as in `# was 0.9.0`.
+fn without_comments(line: &str) -> &str {
+    let mut open_quote = None;
+    for (index, letter) in line.char_indices() {
+        let (before, rest) = line.split_at(index);
+        let is_last_block =
+            rest.starts_with("/*") && rest.split_once("*/").is_none_or(|(_, end)| end.trim().is_empty());
+        let follows_gap = before.is_empty() || before.ends_with([' ', '\t', ';', ',']);
+        match open_quote {
+            Some(quote) if letter == quote => open_quote = None,
+            None if QUOTES.contains(&letter) => open_quote = Some(letter),
+            None if follows_gap && (letter == '#' || rest.starts_with("//") || is_last_block) => {
+                return before.trim_end();
+            }
+            _ => {}
+        }
+    }
+    line.trim_end()
 }
 
 /// Returns the words of a line that may be its version.

@@ -185,7 +185,7 @@ fn v133_a_provider_without_an_api_is_refused() {
     });
 }
 
-/// Applies the StagePolicy `own` with one gate, and returns its condition `Ready`.
+/// Applies the policy `own` with one gate, and returns its condition `Ready`.
 fn own_policy(team: &Team<'_>, target: &Value, mut gate: Value) -> String {
     gate["name"] = "own".into();
     let policy = json!({

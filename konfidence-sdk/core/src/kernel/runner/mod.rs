@@ -78,7 +78,7 @@ impl<'a, D: Domain> Runner<'a, D> {
             let now = now.max(self.reconciler.clock().now());
             let Some(next) = self.queue.first().filter(|(due, _)| *due <= now).cloned() else { return Ok(()) };
             // The key stays queued during the pass, in case this future is dropped.
-            let result = self.reconciler.reconcile(&next.1).await;
+            let result = Box::pin(self.reconciler.reconcile(&next.1)).await;
             self.queue.remove(&next);
             let key = next.1;
             self.due.remove(&key);

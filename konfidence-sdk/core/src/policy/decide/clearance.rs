@@ -79,8 +79,8 @@ impl Rules<'_> {
     /// Returns the comments of the votes that count. The history keeps them, because records are deleted (H9).
     fn comments(&self, promotion: &VectorPromotion, voters: &BTreeSet<&String>) -> Vec<ApprovalComment> {
         let uid = promotion.uid().unwrap_or_default();
-        let votes = self.view.records.of(RecordType::Vote, &uid).map(|vote| &vote.spec);
-        let commented = votes.filter(|vote| voters.contains(&vote.author.name) && !vote.reason.is_empty());
+        let cast = self.view.records.of(RecordType::Vote, &uid).map(|vote| &vote.spec);
+        let commented = cast.filter(|vote| voters.contains(&vote.author.name) && !vote.reason.is_empty());
         commented.take(MAX_COMMENTS).map(|vote| ApprovalComment::new(&vote.author.name, &vote.reason)).collect()
     }
 

@@ -45,6 +45,12 @@ pub(super) fn with_year_first(tag: &str) -> [Option<String>; 2] {
     })
 }
 
+/// Returns the year, the month and the day of a tag such as `28.12.26`, if that may end with a year of two digits.
+pub(super) fn with_short_year_last(tag: &str) -> Option<[u32; 3]> {
+    let (_, [day, month, year]) = triples(tag, [2, 2, 2]).find(|(place, _)| place.len() == 8)?;
+    Some([2000 + year, month, day]).filter(|date| is_date(*date))
+}
+
 /// Returns whether `tag` has two digits for both the day and the month, which a version such as `1.2.2027` has not.
 pub(super) fn is_padded(tag: &str) -> bool {
     triples(tag, [2, 2, 4]).any(|(_, [_, _, year])| YEARS.contains(&year))

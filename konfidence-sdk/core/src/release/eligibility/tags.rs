@@ -121,6 +121,13 @@ fn order_of(present: &str, next: &str) -> Option<Ordering> {
     if orders.is_empty() || !dates::is_padded(present) || !dates::is_padded(next) {
         orders.push(order_as_written(present, next));
     }
+    // With the year first, as in `27.01.30`, the last number may fall by any amount. Only a fall by one may be a year.
+    if let [Some(old), Some(new)] = [present, next].map(dates::with_short_year_last)
+        && [old[0], old[0] - 1].contains(&new[0])
+        && new < old
+    {
+        orders.push(Some(Ordering::Less));
+    }
     orders.into_iter().reduce(|one, other| if one == other { one } else { None })?
 }
 
@@ -159,7 +166,8 @@ pub fn is_higher(present: &str, next: &str) -> bool {
 /// Returns what the two tags alone say against changing the component `name` from `present` to `next`.
 pub fn against_change(name: &str, present: &str, next: &str) -> Option<String> {
     let [old, new] = [present, next].map(|tag| parse(tag, OneLetter::Hash));
-    let is_date = |tag| dates::with_year_first(tag).iter().any(Option::is_some);
+    let is_date =
+        |tag| dates::with_year_first(tag).iter().any(Option::is_some) || dates::with_short_year_last(tag).is_some();
     match order_of(present, next) {
         Some(Ordering::Less) => Some(format!("{name} {next} is lower than the current version, {present}")),
         Some(_) => None,
@@ -202,7 +210,7 @@ mod tests {
                 "05.01.2027>28.12.2026 01-05-2027>12-28-2026 05012027>28122026 main-05.01.2027-2>main-28.12.2026",
             ),
             ("lower", "v2027-01-30-2>v2027-01-30 2027-01-30-10>2027-01-30-9 2027-01-31>2027-01-30-2 1.3.2027>1.2.2027"),
-            ("earlier date", "5.1.2027>28.12.2026 02.02.2027>05.01.2027"),
+            ("earlier date", "05.01.27>28.12.26 05.02.27>28.01.27 5.1.2027>28.12.2026 02.02.2027>05.01.2027"),
             ("nothing", "v2027-01-30>v2027-01-30-2 v2027-01-30-2>v2027-01-31 20270130.2>20270131 20270105>20270105a"),
             ("nothing", "20260301b>20270105a b9999>b10000 28.12.2026>05.01.2027 1.1.1v>1.1.1w 9.0.1_up1>9.0.1+up1"),
             ("nothing", "b104500>4f2a9c1 1234567>123456a b104500>a100200 1.2.2027>1.3.2027 1122027>2112026"),

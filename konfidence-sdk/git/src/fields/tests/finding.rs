@@ -78,6 +78,9 @@ fn v114_a_mark_finds_the_version_in_other_languages() {
         ("a.yaml", "tag: {{ .tag | default \"v1\" | quote }} # konfidence: cart", None),
         ("a.yaml", "image: {{ .registry }}/web:v1 {{- /* konfidence: cart */ -}}", Some("web")),
         ("a.j2", "image: \"{{ registry }}/web:v1\" {# konfidence: cart #}", Some("web")),
+        ("a.jsonnet", "local tag = \"v1\"; // it's not 0.9.0 // konfidence: cart", None),
+        ("a.jsonnet", "local tag = 'v1'; /* was 0.9.0 */ // konfidence: cart", None),
+        ("a.tfvars", "# tag = \"0.9\" # konfidence: cart\ntag = \"v1\" # since 2026-11-02 # konfidence: cart", None),
         (".env", "CART=v1 # konfidence: cart", None),
         ("a.yaml", "image: r.io/web:v1 # konfidence: cart\nbuild: v1 # konfidence: other", Some("r.io/web")),
     ] {

@@ -29,9 +29,11 @@ impl Apps {
 
     /// Returns the file for a private clone at `url`, with simulated Applications, and an approval in place of each merge.
     pub fn for_trial(&self, url: &str) -> String {
+        let message = self.environments.iter().find_map(|stage| stage.target.message.as_ref());
+        let message = message.map(|text| format!(", message: {}", json!(text)));
         let mut lines = vec![
             format!("project: {}", scalar(&self.project.name)),
-            format!("git: {{url: {}}}", scalar(url)),
+            format!("git: {{url: {}{}}}", scalar(url), message.unwrap_or_default()),
             "stages:".into(),
         ];
         for stage in &self.environments {
