@@ -184,7 +184,7 @@ spec:
                           description: "Whether a failed release that changed this field is reverted automatically. Absent: yes, except for a chart or a database."
                           type: boolean
                         value:
-                          description: "The form of the value, with `{tag}` and `{digest}` for an image, or `{version}` for a chart. Absent: `{tag}`."
+                          description: "The form of the value, with `{tag}` and `{digest}` or `{sha256}` for an image, or `{version}` for a chart. Absent: `{tag}`."
                           type: string
                       required:
                       - component
@@ -246,7 +246,7 @@ spec:
                     type: boolean
                   message:
                     description: >-
-                      The first line of a commit's message, in which `{action}`, `{stage}` and
+                      A commit's title and further lines, in which `{action}`, `{stage}` and
                       `{versions}` are replaced.
                     maxLength: 500
                     type: string

@@ -450,7 +450,8 @@ async fn a_life_cycle_needs_exactly_the_declared_permissions() {
     let permissions = konfidence_sdk_core::kernel::permissions(&crate::Landscapes::default());
     let granted =
         permissions.iter().flat_map(|access| access.verbs.iter().map(|verb| (access.resource.clone(), verb.as_str())));
-    assert_eq!(asked, granted.collect::<BTreeSet<_>>());
+    // The chart grants this one only on request (R63).
+    assert_eq!(asked, granted.chain([("secrets".to_owned(), "list")]).collect::<BTreeSet<_>>());
 }
 
 #[tokio::test]
