@@ -472,6 +472,8 @@ async fn r60_landscapes_use_exactly_their_permissions() {
     let mut asked = requests(&cluster.calls());
     // This domain emits no events.
     asked.insert("create /events".to_owned());
+    // The chart grants this one only on request (R63).
+    assert!(asked.remove("list /secrets"));
     assert_eq!(asked, table(&[permissions(&Landscapes::default()), process::permissions()]));
 }
 

@@ -169,7 +169,7 @@ async fn data_in<K: Object>(read: &Read<'_>, namespace: &str, kind: &str) -> Res
 where
     dyn LandscapeStore: ObjectStore<K>,
 {
-    let listed = match read.optional().list(&Query::<K>::within(namespace)).await {
+    let listed = match read.live().optional().list(&Query::<K>::within(namespace)).await {
         Err(StoreError::Forbidden { .. }) => {
             return Ok(Some(format!("the controller may not list its {kind}s, and so cannot tell that it has none")));
         }
