@@ -67,7 +67,7 @@ impl Risk {
 
 /// A Stage, as far as the user may read it.
 #[derive(Default)]
-pub(super) struct Place {
+pub(super) struct StoredStage {
     pub(super) stage: Option<Arc<Stage>>,
     /// Its target, if it is released through git.
     pub(super) git: Option<Arc<DeploymentTarget>>,
@@ -89,8 +89,8 @@ impl Entry<'_> {
     }
 
     /// Reads a Stage. An approver may be bound in the project's namespace alone, unless the guards of git need more.
-    pub(super) async fn place(&self, landscape: &str, name: &str) -> Result<Place, StoreError> {
-        let mut place = Place::default();
+    pub(super) async fn place(&self, landscape: &str, name: &str) -> Result<StoredStage, StoreError> {
+        let mut place = StoredStage::default();
         match self.read_into(&mut place, landscape, name).await {
             Err(StoreError::NotServed { .. }) => Ok(place),
             Err(StoreError::Forbidden { .. }) if !self.is_through_git().await? => Ok(place),
@@ -98,7 +98,7 @@ impl Entry<'_> {
         }
     }
 
-    async fn read_into(&self, place: &mut Place, landscape: &str, name: &str) -> Result<(), StoreError> {
+    async fn read_into(&self, place: &mut StoredStage, landscape: &str, name: &str) -> Result<(), StoreError> {
         let read = Reader::cached(&*self.store);
         let Some(namespace) = namespace_of(&read, self.project, landscape).await? else { return Ok(()) };
         place.stage = read.get(&Key::<Stage>::new(&namespace, name)).await?.present().cloned();
@@ -112,8 +112,8 @@ impl Entry<'_> {
     async fn of_deployers(
         &self,
         promotion: &VectorPromotion,
-        source: &Place,
-        target: &Place,
+        source: &StoredStage,
+        target: &StoredStage,
     ) -> Result<Vec<Risk>, StoreError> {
         let (Some(source), Some(target)) = (&source.stage, &target.stage) else { return Ok(Vec::new()) };
         if !deployed::is_deployed(source) || !deployed::concerns(promotion, target) {
@@ -149,7 +149,7 @@ impl Entry<'_> {
         let target = target?;
         let source = match &spec.source.landscape {
             Some(landscape) => self.place(landscape, &spec.source.name).await?,
-            None => Place::default(),
+            None => StoredStage::default(),
         };
         let mut risks = self.of_deployers(promotion, &source, &target).await?;
         if risks.is_empty() {
@@ -187,7 +187,7 @@ impl Entry<'_> {
 }
 
 /// The flow only asks that its source has served the vector once.
-fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) -> Option<Risk> {
+fn of_source(promotion: &VectorPromotion, source: &StoredStage, is_through_git: bool) -> Option<Risk> {
     let (stage, vector) = (source.stage.as_ref()?, &promotion.spec.vector);
     let source_stage = format!("{}/{}", promotion.spec.source.landscape.as_ref()?, stage.name_any());
     let version = consent::version_of(vector);
@@ -242,7 +242,7 @@ impl Entry<'_> {
         &self,
         risks: &mut Vec<Risk>,
         promotion: &VectorPromotion,
-        (target, source): (&Place, &Place),
+        (target, source): (&StoredStage, &StoredStage),
         has_code: bool,
     ) -> Result<(), ProjectError> {
         use crate::git::project::internal::{Concerns, LandscapeStage};

@@ -25,6 +25,7 @@ mod git;
 mod guards;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod operations;
+mod place;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod pushes;
 mod rehearsal;
@@ -51,6 +52,7 @@ pub use builder::ProjectBuilder;
 pub use error::ProjectError;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
 pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
+pub use place::Place;
 pub use releases::Endorsed;
 pub use request::Request;
 #[cfg(all(feature = "application", feature = "git"))]
