@@ -36,6 +36,4 @@ mod versions;
 pub use arguments::Arguments;
 pub use development::Development;
 #[doc(hidden)]
-pub use read::manifests::{difference, remarks};
-#[doc(hidden)]
 pub use routes::openapi::document as openapi_document;

@@ -222,7 +222,7 @@ impl Registries {
                 let layer = registry.read_blob(&at, manifest.layers.first().ok_or("its artifact has no layer")?).await;
                 objects[side] = pipeline::rendered_objects(&layer.map_err(|it| it.with_flag_remedy())?)?;
             }
-            Ok(manifests::difference(&objects[0], &objects[1], manifests::MAX_LINES))
+            Ok(format::difference(&objects[0], &objects[1], manifests::MAX_LINES))
         };
         self.manifests.get(call, (format!("{from} {to}"), Resource::of::<Serving>(), VECTOR_LIFETIME), read).known
     }

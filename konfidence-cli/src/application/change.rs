@@ -2,9 +2,8 @@
 
 use std::io::{Write, stderr, stdout};
 
-use konfidence_api::{difference, remarks};
 use konfidence_sdk::application::RenderedStage;
-use konfidence_sdk::application::format::{self, StagePlan, pin_images, texts};
+use konfidence_sdk::application::format::{self, StagePlan, difference, pin_images, remarks, texts};
 use konfidence_sdk::application::impact::{Direction, Finding, Impact, StoredStage};
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::registry::{Reference, vector};

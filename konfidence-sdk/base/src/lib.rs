@@ -3,6 +3,7 @@
 #[cfg(feature = "yaml")]
 pub mod document;
 mod hash;
+pub mod images;
 mod lists;
 #[cfg(feature = "yaml")]
 pub mod located;

@@ -5,6 +5,7 @@
 //!                                             └─ layer:  a folder for each stage and `Part`
 //! ```
 
+mod difference;
 mod images;
 pub mod layout;
 mod plan;
@@ -15,6 +16,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 #[doc(hidden)]
+pub use self::difference::{difference, remarks};
 pub use self::images::pin_images;
 pub use self::plan::{Chart, Patch, Pin, SecretKey, StagePlan};
 pub(crate) use self::read::{Parts, read_parts};

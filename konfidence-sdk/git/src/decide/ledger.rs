@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_base::images::ImageRef;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::internal::marks::configuration::Comparison;
@@ -13,7 +14,6 @@ use konfidence_sdk_core::internal::marks::{Marked, ROLLED_BACK};
 use konfidence_sdk_core::internal::versions::Versions;
 use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_core::release::eligibility::{Effect, Objection};
-use konfidence_sdk_impact::object::ImageRef;
 use konfidence_types::git::GitField;
 
 use super::watching::{Watch, with_all_components};

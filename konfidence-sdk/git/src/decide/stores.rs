@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_base::images::is_known_store;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::internal::marks::failures::DroppedStore;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_impact::object::stores::is_known_store;
 
 use crate::load::View;
 use crate::observe::{Kind, Observed, Sight};

@@ -4,10 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_sdk_base::images::{KnownImage, POSTGRESQL};
+
 use super::Effect::{EndangersData, MayFail};
 use super::graph::{Container, Mount, Runner};
 use super::{Comparison, Report, certain};
-use crate::object::stores::{KnownImage, POSTGRESQL};
 use crate::object::view::Security;
 use crate::object::{Type, guess};
 use crate::rules::{self, Fact, Names};

@@ -58,7 +58,6 @@ mod validation;
 use std::collections::BTreeSet;
 
 use self::graph::{Runner, Side, Surroundings};
-pub use self::programs::risk_of_tags;
 pub use self::summary::{describe, table};
 use crate::appliers::Applies;
 use crate::object::{KEEP_IN_FLUX, KEEP_IN_HELM, Key, Object, Plan, Type, differs};

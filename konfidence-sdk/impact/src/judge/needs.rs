@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::Effect::{Breaks, MayFail};
 use super::graph::{Need, Runner, Side};
 use super::{Comparison, Effect, Report, certain};
-use crate::object::stores::Operator;
+use crate::object::operators::Operator;
 use crate::object::view::{Ingress, IngressTls};
 use crate::object::{HOOK_DELETION, Kind, Object, Type, guess};
 use crate::rules::{self, Fact, Names};

@@ -3,7 +3,7 @@
 use super::Effect::{CannotBeUndone, EndangersData, MayFail, NoEffectYet};
 use super::stores::{describe_empty_start, new_of_family};
 use super::{Comparison, Report, programs, quorum};
-use crate::object::stores::{Operator, lasting_values, values_at};
+use crate::object::operators::{Operator, lasting_values, values_at};
 use crate::object::view::{Quantity, Read};
 use crate::object::{Object, Property};
 use crate::rules;

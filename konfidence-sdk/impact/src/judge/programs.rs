@@ -1,11 +1,12 @@
 //! Another version or another program on the data of a stateful workload (D183).
 
+use konfidence_sdk_base::images::{Maker, POSTGRESQL, Program, Risk, Step, Version};
+
 use super::Effect::{Breaks, CannotBeUndone, EndangersData, MayFail};
 use super::graph::{Container, Runner};
 use super::stores::Holder;
 use super::{Comparison, Effect, Report, Rule, folders};
 use crate::object::ImageRef;
-use crate::object::stores::{Maker, POSTGRESQL, Program, Step, Version};
 use crate::rules::{self, Fact};
 
 const IMAGE: &str = "spec.template.spec.containers.image";
@@ -122,7 +123,7 @@ fn judge_unknown(from: ImageRef<'_>, to: ImageRef<'_>) -> Option<(Effect, Fact)>
     to.version()
         .order(&from.version())
         .is_lt()
-        .then(|| (EndangersData, rules::downgrades(to.name(), from.version(), to.version())))
+        .then(|| (EndangersData, rules::risky_version(&Risk::Downgrade, to.name(), &from.version(), &to.version())))
 }
 
 /// Returns what speaks against starting the version `to` of `program` on the files of `from`.
@@ -132,21 +133,12 @@ pub(super) fn judge_versions(
     to: &Version,
     converts_files: bool,
 ) -> Option<(Effect, Fact)> {
-    let name = program.name;
-    Some(match program.step(from, to) {
-        Step::Supported => return None,
-        Step::Unknown => (MayFail, rules::floats(name, from, to)),
-        Step::Downgrade => (EndangersData, rules::downgrades(name, from, to)),
-        Step::Skips(next) => (EndangersData, rules::skips(name, from, to, next)),
-        Step::NeedsConversion if converts_files => (CannotBeUndone, rules::converts(name, from, to)),
-        Step::NeedsConversion if name == POSTGRESQL.name => (Breaks, rules::needs_pg_upgrade(from, to)),
-        Step::NeedsConversion => (EndangersData, rules::needs_conversion(name, from, to)),
-    })
-}
-
-/// Returns what the rule `store-version` says about another tag of `image`, as the predicate of a sentence.
-pub fn risk_of_tags(image: &str, from: &str, to: &str) -> Option<String> {
-    let [from, to] = [from, to].map(|tag| ImageRef::parse(&format!("{image}:{tag}")).known());
-    let (from, to) = from.zip(to)?;
-    judge_versions(to.program, &from.version, &to.version, false).map(|(_, fact)| fact.in_one_line())
+    let risk = program.risk(from, to, converts_files)?;
+    let effect = match risk {
+        Risk::Floats => MayFail,
+        Risk::Converts => CannotBeUndone,
+        Risk::NeedsPgUpgrade => Breaks,
+        Risk::Downgrade | Risk::Skips(_) | Risk::NeedsConversion => EndangersData,
+    };
+    Some((effect, rules::risky_version(&risk, program.name, from, to)))
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use konfidence_sdk_base::images::Members;
+
 use super::Effect::MayFail;
 use super::graph::{Runner, Side};
 use super::{Comparison, Report, certain};
-use crate::object::stores::Members;
 use crate::object::view::Workload;
 use crate::object::{Kind, guess};
 use crate::rules;

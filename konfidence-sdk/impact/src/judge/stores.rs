@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::Effect::{CannotBeUndone, EndangersData, Interrupts};
 use super::graph::{Runner, Side};
 use super::{Comparison, Report, fixed, folders, programs};
-use crate::object::stores::Operator;
+use crate::object::operators::Operator;
 use crate::object::view::Claim;
 use crate::object::{ImageRef, Object, Plan, Store, Type, differs};
 use crate::rules::{self, Names};

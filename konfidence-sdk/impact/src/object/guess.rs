@@ -1,8 +1,8 @@
 //! All that is guessed from names, images and ports, because no field of an object says it.
 
+use konfidence_sdk_base::images::is_known_store;
 use serde_json::Value;
 
-use super::stores::is_known_store;
 use crate::object::split_image;
 
 /// Returns the last part of an image's repository.

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `kinds` | what each kind means |
 //! | `guess` | what is guessed from names, images and ports |
-//! | `stores` | what is known about the programs that hold data |
+//! | `operators` | in which fields an operator's database has its version, its sizes and its pods |
 //! | `owner` | whose a live object is |
 //! | `marks` | which annotations Konfidence gives it |
 //! | `waivers` | which rules of the impact it waives |
@@ -27,6 +27,7 @@ mod labels;
 mod likeness;
 mod marks;
 mod network;
+pub mod operators;
 mod owner;
 mod plan;
 mod pods;
@@ -34,7 +35,6 @@ mod privileges;
 mod source;
 mod status;
 mod store;
-pub mod stores;
 #[cfg(test)]
 mod tests;
 pub(crate) mod view;
@@ -43,13 +43,14 @@ mod waivers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use konfidence_sdk_base::images::{ImageRef, split_image};
 use konfidence_sdk_base::yaml;
 use kube::core::{ApiResource, GroupVersionKind, Selector, SelectorExt};
 use serde_json::Value;
 
 pub use self::error::ApplicationError;
 pub use self::identity::{Id, Key, Type};
-pub use self::image::{ImageRef, split_image, visit_containers};
+pub use self::image::visit_containers;
 use self::json::{count, fields, items, text};
 pub use self::kinds::{Kind, Property, RBAC, kinds_with};
 pub(crate) use self::labels::LabelIndex;

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_sdk_base::images::is_known_store;
 use serde_json::Value;
 
+use super::guess;
 use super::json::{count, fields, items, labels, quantity, stored_labels, text};
 use super::kinds::Kind;
-use super::{guess, stores};
 use crate::object::Labels;
 
 #[derive(Clone, Debug, Default)]
@@ -178,7 +179,7 @@ impl Container {
             command: (!command.is_null()).then(|| command.to_string()),
             arguments: container["args"].to_string(),
             name: text(&container["name"]).to_owned(),
-            is_known_store: stores::is_known_store(text(&container["image"])),
+            is_known_store: is_known_store(text(&container["image"])),
             has_ports: !container["ports"].is_null(),
             mounts_claim: items(&container["volumeMounts"]).iter().any(|mount| of_claims.contains(&&mount["name"])),
             port_names: items(&container["ports"]).iter().map(|port| text(&port["name"]).to_owned()).collect(),

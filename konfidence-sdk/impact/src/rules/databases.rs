@@ -1,6 +1,10 @@
 //! The rules about databases and other stateful workloads.
 
+use konfidence_sdk_base::images::{Risk, Version};
+use serde_json::json;
+
 use super::volumes::OWN_CLAIMS;
+use super::{Fact, Rule};
 
 declare! {
     /// A new stateful workload takes the place of another, and starts empty or on the other's PVC.
@@ -32,18 +36,8 @@ declare! {
     StoreVersion "store-version" [Breaks, EndangersData, CannotBeUndone, MayFail] Files("helm");
     harmful Set("StatefulSet db", "image: postgres:16.4", "image: postgres:17.2");
     harmless Set("StatefulSet db", "image: postgres:16.4", "image: postgres:16.10");
-    fn floats(program, from, to) "takes {program} from {from} to {to}", "a floating tag may stand for a version that does not fit its files",
-        "look up the version that runs, and name that or one that reads its files";
-    fn downgrades(program, from, to) "takes {program} from {from} to {to}", "that may not read the files of the later version",
-        "stay at {from}, or restore a backup into a new PVC";
     fn reverts(program, from, to) "takes {program} from {from} back to {to}", "that is safe only because {from} is unlikely to have started",
         "make sure that {from} has never run on these files";
-    fn skips(program, from, to, next) "takes {program} from {from} to {to}, which skips a version", "", "release {next} first";
-    fn converts(program, from, to) "takes {program} from {from} to {to}, and converts its files for good", "", "make a backup first";
-    fn needs_pg_upgrade(from, to) "takes PostgreSQL from {from} to {to}", "it does not start on the files of another major version",
-        "stay at {from}, or move the data with a pg_upgrade for {to} or a dump";
-    fn needs_conversion(program, from, to) "takes {program} from {from} to {to}", "that does not take over the earlier files as they are",
-        "stay at {from}, or migrate the data as its manual says";
     fn members_disagree(from, to) "goes from {from} to {to}", "its pods copy their data from each other, which these versions may not",
         "stop all pods before you start the new ones";
 
@@ -147,4 +141,21 @@ declare! {
     fn left_running() "is no longer in the files, and keeps running", "", "scale it to zero, or delete it";
     fn lookalike(new) "runs the same program as the new {new}, which starts without its data", "",
         "if the new one is its successor, restore the names or copy the data";
+}
+
+/// Words a finding of `store-version`. The words are in `base`, because a review in git shows them too.
+pub fn risky_version(risk: &Risk, program: &str, from: &Version, to: &Version) -> Fact {
+    // These values are in the hashes of stored acceptances.
+    let values = match risk {
+        Risk::NeedsPgUpgrade => vec![json!(from), json!(to)],
+        Risk::Skips(next) => vec![json!(program), json!(from), json!(to), json!(next)],
+        _ => vec![json!(program), json!(from), json!(to)],
+    };
+    let values: Vec<_> = values.iter().map(ToString::to_string).collect();
+    let [headline, detail, help] = risk.describe(program, from, to);
+    Fact::new(
+        Rule::StoreVersion,
+        &values,
+        &[format_args!("{headline}"), format_args!("{detail}"), format_args!("{help}")],
+    )
 }

@@ -111,15 +111,6 @@ impl Fact {
         Self { help: self.own_help.unwrap_or(self.help), own_help: None, ..self }
     }
 
-    /// Returns its statement with its remedy.
-    pub(crate) fn in_one_line(self) -> String {
-        [self.headline, self.detail, self.help]
-            .into_iter()
-            .filter(|part| !part.is_empty())
-            .collect::<Vec<_>>()
-            .join("; ")
-    }
-
     /// Returns it for a rollback that leaves data behind.
     pub(crate) fn of_rollback(self) -> Self {
         Self { help: "what was written since then stays where it is".into(), ..self }

@@ -10,7 +10,7 @@ use crate::deploy::live::{ObjectName, SECRETS};
 use crate::format::Parts;
 use crate::impact::StoredStage;
 use crate::object::json::find_all;
-use crate::object::stores::lasting_fields;
+use crate::object::operators::lasting_fields;
 use crate::object::{GENERATED, HOOK_DELETION, Kind, Object, Patching, Property, REGENERATED};
 use crate::object::{Store, has_unknown, size_of};
 

@@ -2,10 +2,10 @@
 //!
 //! It happens when the record is read. The ConfigMap gets the new format only with its next change.
 
+use konfidence_sdk_base::images::is_known_store;
 use serde_json::{Map, Value, json};
 
 use crate::object::json::{items, text};
-use crate::object::stores::is_known_store;
 
 /// The format that this release writes. A record of format 1 does not name its format.
 pub(super) const FORMAT: u32 = 2;

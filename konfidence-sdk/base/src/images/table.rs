@@ -5,7 +5,8 @@
 
 use super::Maker::{Bitnami, Other, Project};
 use super::Members::{Cluster, Copies, Quorum};
-use super::{Build, Down, Maker, Program, Up};
+use super::versions::{Down, Up};
+use super::{Build, Maker, Program};
 
 /// The name of one of its images has the version, as in `postgresql-15`.
 pub(super) const RED_HAT: &str = "Red Hat";
@@ -151,7 +152,7 @@ pub const POSTGRESQL: Program = Program {
 
 /// <https://dev.mysql.com/doc/refman/9.0/en/upgrade-paths.html>. Percona Server follows its versions.
 #[rustfmt::skip]
-pub(super) const MYSQL: Program = Program {
+pub const MYSQL: Program = Program {
     up: Up::Through(&[[5, 6], [5, 7], [8, 0], [8, 4]]),
     down: Down::SeriesFrom([8, 0, 35]),
     first_start: &["MYSQL_DATABASE", "MYSQL_PASSWORD", "MYSQL_ROOT_PASSWORD", "MYSQL_USER"],
@@ -164,7 +165,7 @@ pub(super) const MYSQL: Program = Program {
 
 /// <https://mariadb.com/kb/en/downgrading-between-major-versions-of-mariadb>
 #[rustfmt::skip]
-pub(super) const MARIADB: Program = Program {
+pub const MARIADB: Program = Program {
     family: "MySQL",
     reads: &[("MySQL", &[8])],
     first_start: &[
@@ -179,7 +180,7 @@ pub(super) const MARIADB: Program = Program {
 
 /// <https://mongodb.com/docs/v7.0/release-notes/7.0-upgrade-replica-set>
 #[rustfmt::skip]
-pub(super) const MONGODB: Program = Program {
+pub const MONGODB: Program = Program {
     up: Up::Through(&[[3, 2], [3, 4], [3, 6], [4, 0], [4, 2], [4, 4], [5, 0], [6, 0], [7, 0], [8, 0]]), needs: &[[[8, 1], [8, 0]]],
     members: Cluster,
     first_start: &[
@@ -196,8 +197,9 @@ pub(super) const MONGODB: Program = Program {
 /// `RDB_VERSION` in `src/rdb.h` of <https://github.com/redis/redis>.
 const REDIS_FORMATS: Down = Down::Formats(&[&[3, 2], &[4], &[5], &[7], &[7, 2], &[7, 4], &[8, 6], &[8, 8]]);
 
+/// Redis, with the versions that changed the format of its files.
 #[rustfmt::skip]
-pub(super) const REDIS: Program = Program {
+pub const REDIS: Program = Program {
     down: REDIS_FORMATS,
     reads: &[("Valkey", &[9]), ("KeyDB", &[7])],
     ..program("Redis", &[
@@ -228,7 +230,7 @@ const VALKEY: Program = Program {
 
 /// `docs/upgrade.md` of <https://github.com/rabbitmq/rabbitmq-website>.
 #[rustfmt::skip]
-pub(super) const RABBITMQ: Program = Program {
+pub const RABBITMQ: Program = Program {
     up: Up::Through(&[[3, 8], [3, 9], [3, 10], [3, 11], [3, 12], [3, 13]]), needs: &[[[4, 3], [4, 2]]],
     members: Cluster,
     first_start: &["RABBITMQ_DEFAULT_PASS", "RABBITMQ_DEFAULT_USER", "RABBITMQ_PASSWORD"],
@@ -240,7 +242,7 @@ pub(super) const RABBITMQ: Program = Program {
 
 /// <https://kafka.apache.org/43/getting-started/upgrade/>
 #[rustfmt::skip]
-pub(super) const KAFKA: Program = Program {
+pub const KAFKA: Program = Program {
     up: Up::LeavesFrom(&[[3, 3]]),
     members: Cluster,
     ..program("Kafka", &[
@@ -251,7 +253,7 @@ pub(super) const KAFKA: Program = Program {
 
 /// <https://elastic.co/guide/en/elasticsearch/reference/8.15/rolling-upgrades.html>
 #[rustfmt::skip]
-pub(super) const ELASTICSEARCH: Program = Program {
+pub const ELASTICSEARCH: Program = Program {
     up: Up::LeavesFrom(&[[6, 0], [7, 17], [8, 18]]), needs: &[[[9, 1], [8, 19]]],
     down: Down::Never,
     members: Cluster,
@@ -263,7 +265,7 @@ pub(super) const ELASTICSEARCH: Program = Program {
 
 /// <https://docs.opensearch.org/docs/migrate-or-upgrade/rolling-upgrade>
 #[rustfmt::skip]
-pub(super) const OPENSEARCH: Program = Program {
+pub const OPENSEARCH: Program = Program {
     family: "Elasticsearch",
     up: Up::Majors(1),
     down: Down::Never,

@@ -43,9 +43,11 @@ pub(super) enum Down {
 /// What a change of version means for the files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
+    /// The new version reads the files.
     Supported,
     /// A tag floats, and may stand for a version that is not supported.
     Unknown,
+    /// The earlier version may not read the files of the later one.
     Downgrade,
     /// The files have to be converted, or dumped and restored.
     NeedsConversion,
@@ -83,6 +85,7 @@ impl Version {
         }
     }
 
+    /// Returns its first number.
     pub fn major(&self) -> Option<u32> {
         self.0.first().copied()
     }

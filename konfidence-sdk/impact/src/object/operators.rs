@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_base::fnv;
+use konfidence_sdk_base::images::{
+    ELASTICSEARCH, KAFKA, MARIADB, MONGODB, MYSQL, OPENSEARCH, POSTGRESQL, Program, RABBITMQ, REDIS, Version,
+};
 use serde_json::Value;
 
-use super::table::{ELASTICSEARCH, KAFKA, MARIADB, MONGODB, MYSQL, OPENSEARCH, POSTGRESQL, RABBITMQ, REDIS};
-use super::{Program, Version};
 use crate::object::json::spelling;
 use crate::object::{Kind, Object, Property, guess, split_image};
 

@@ -1,43 +1,31 @@
-//! What is known about the programs that hold data (D183).
-//!
-//! | file | says |
-//! |---|---|
-//! | `table` | for each program its images, where it keeps its data, and which changes of version it survives |
-//! | `versions` | how a version is read from a tag, and how two are compared |
-//! | `operators` | in which fields an operator's database has its version, its sizes and its pods |
+//! The programs that hold data, and how their images are recognized (D183).
 
-mod operators;
-mod table;
-mod versions;
-
-pub(crate) use self::operators::lasting_values;
-pub use self::operators::{Operator, lasting_fields, values_at};
-pub use self::table::POSTGRESQL;
-use self::table::PROGRAMS;
-use self::versions::{Down, Up};
-pub use self::versions::{Step, Version};
-use crate::object::ImageRef;
+use super::table::{self, POSTGRESQL, PROGRAMS};
+use super::versions::{Down, Up};
+use super::{ImageRef, Version};
 
 /// A program that keeps data in files.
 #[derive(Debug)]
 pub struct Program {
+    /// Its name, as a message shows it.
     pub name: &'static str,
     /// Programs of one family have the same clients, so one may take the place of another.
     pub family: &'static str,
-    builds: &'static [Build],
+    pub(super) builds: &'static [Build],
     /// How many numbers of a version name a series, whose releases have the same files.
-    series: usize,
-    up: Up,
-    down: Down,
+    pub(super) series: usize,
+    pub(super) up: Up,
+    pub(super) down: Down,
     /// From the first version of each pair on, it starts only on the files of the second or a later one.
-    needs: &'static [[[u32; 2]; 2]],
+    pub(super) needs: &'static [[[u32; 2]; 2]],
     /// The other programs whose files it reads, each with the first version for which it no longer does.
-    reads: &'static [(&'static str, &'static [u32])],
+    pub(super) reads: &'static [(&'static str, &'static [u32])],
+    /// What several of its pods are to each other.
     pub members: Members,
     /// The variables that it reads only when its folder is empty.
     pub first_start: &'static [&'static str],
     /// `false` for an application, which is not protected as a database.
-    is_store: bool,
+    pub(super) is_store: bool,
 }
 
 /// What several pods of a program are to each other.
@@ -54,33 +42,42 @@ pub enum Members {
 /// The images of a program that one maker builds alike.
 #[derive(Debug)]
 pub struct Build {
+    /// Who builds them.
     pub maker: Maker,
     /// The ends of their repositories.
-    images: &'static [&'static str],
+    pub(super) images: &'static [&'static str],
     /// Where they keep their data by default. Empty if that is not known.
-    folder: &'static str,
+    pub(super) folder: &'static str,
     /// The variables and the options that name another folder.
     pub folder_settings: &'static [&'static str],
 }
 
+/// The maker of an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Maker {
     /// The program's own image, or one that is built on it.
     Project,
+    /// Bitnami, whose images have their own user and folders.
     Bitnami,
+    /// Another maker, with its name.
     Other(&'static str),
 }
 
 /// An image that the table knows.
 #[derive(Clone, Debug)]
 pub struct KnownImage {
+    /// The program that it runs.
     pub program: &'static Program,
+    /// The images that are built like it.
     pub build: &'static Build,
+    /// The program's version.
     pub version: Version,
+    /// Whether it is built on Alpine Linux.
     pub is_alpine: bool,
 }
 
 impl KnownImage {
+    /// Looks an image up in the table.
     pub fn of(ImageRef { repository, tag, .. }: ImageRef<'_>) -> Option<Self> {
         let tag = tag.unwrap_or_default();
         let name = repository.rsplit('/').next().unwrap_or_default();
@@ -112,6 +109,7 @@ impl KnownImage {
         }
     }
 
+    /// Returns whether it is protected as a database.
     pub fn is_store(&self) -> bool {
         self.program.is_store
     }
@@ -148,6 +146,7 @@ impl Program {
 }
 
 impl Maker {
+    /// Returns its name, as a message shows it.
     pub fn name(self) -> &'static str {
         match self {
             Self::Project => "the project",
