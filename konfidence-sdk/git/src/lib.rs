@@ -17,6 +17,7 @@
 //! | `exchange` | the requests to the repository that a record calls for, and the history of the versions |
 //! | `candidates` | the facts on which a version's eligibility is decided |
 //! | `decide` | the rules |
+//! | `simulated` | the clusters and the Argo CD or Flux of a test project |
 //! | `polls` | which of the apps at rest are woken |
 //! | `branches` | the names of the branches of our pull requests |
 //! | `signals` | what an operator's monitoring reads from the stored objects |
@@ -24,7 +25,8 @@
 //! | `new_apps` | the domain that gives new apps their Stages |
 //! | `configuration` | the keys that came with a version in its source, and that the next stage lacks |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
-//! | `settings_and_setup` | a team's `konfidence.yaml`, and the objects that `konfidence setup` makes from it; programs know it as `project` |
+//! | `settings` | a team's `konfidence.yaml` |
+//! | `setup` | the objects that `konfidence setup` makes from it; other crates know it as `project` |
 
 #[macro_use(ablate)]
 extern crate konfidence_sdk_core;
@@ -61,8 +63,11 @@ mod port;
 mod provenance;
 mod record;
 mod review;
-mod settings_and_setup;
+mod settings;
+mod setup;
 mod signals;
+#[cfg(feature = "test-util")]
+mod simulated;
 mod versions;
 
 #[doc(hidden)]
@@ -78,16 +83,20 @@ pub use new_apps::{NewApps, NewAppsStore};
 pub use observe::cache::ClusterCache;
 #[doc(hidden)]
 pub use observe::kinds;
+#[cfg(feature = "mock")]
+pub use port::MockGit;
 pub use port::{
     Changes, Clusters, Commit, Credentials, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest,
     HistoryStart, ListedPullRequest, LoggedCommit, MemoryGit, MergeOutcome, PullRequest, PullRequestState, Remote,
     RequiredChecks, check_conformance,
 };
+#[cfg(feature = "test-util")]
+pub use simulated::{SimulatedApplier, SimulatedClusters};
 
 /// A team's project that is released through git, as the command line sets it up and examines it.
 #[doc(hidden)]
 pub mod project {
-    pub use crate::settings_and_setup::*;
+    pub use crate::setup::*;
 }
 
 /// The domain that releases the vector of each Stage whose DeploymentTarget has the type `konfidence.cloud/git`.

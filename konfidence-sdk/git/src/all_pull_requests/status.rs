@@ -13,8 +13,8 @@ use super::load::{Case, View, has_all};
 use super::survey::{Content, Open};
 use crate::GatesStatus;
 use crate::review::{LandscapeStage, run_of};
-use crate::settings_and_setup::flow_to;
-use crate::settings_and_setup::internal::flow_of;
+use crate::setup::flow_to;
+use crate::setup::internal::flow_of;
 
 /// The length of a description that every host shows.
 const MAX_LENGTH: usize = 140;

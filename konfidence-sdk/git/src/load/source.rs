@@ -28,8 +28,8 @@ use crate::fault::Fault;
 use crate::grants::Grants;
 use crate::observe::Observed;
 use crate::record::Record;
-use crate::settings_and_setup::flow_to;
-use crate::settings_and_setup::internal::flow_of;
+use crate::setup::flow_to;
+use crate::setup::internal::flow_of;
 use crate::{GitReleases, access, evidence};
 
 const PROMOTIONS_BY_CONFIG: Index<Strict<VectorPromotion>> = Index::<Strict<VectorPromotion>>::new("config", |it| {

@@ -12,7 +12,7 @@ use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate, condition};
 use serde_json::{Value, json};
 
 use super::{APPS_JOINED, Action, Effect, NewApps, View};
-use crate::settings_and_setup::apps::GIT_SETUP;
+use crate::setup::apps::GIT_SETUP;
 
 /// Maximum number of waiting apps that the condition names.
 const MAX_NAMED: usize = 20;

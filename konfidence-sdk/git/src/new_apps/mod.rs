@@ -29,8 +29,8 @@ use kube::ResourceExt;
 use self::survey::{Inputs, Survey};
 use crate::GitReleases;
 use crate::access::identity;
-use crate::settings_and_setup::TEMPLATE;
-use crate::settings_and_setup::apps::GIT_SETUP;
+use crate::setup::TEMPLATE;
+use crate::setup::apps::GIT_SETUP;
 
 /// The condition of a project's VectorTemplate whose message has a line for each new app that waits.
 pub const APPS_JOINED: &str = "AppsJoined";

@@ -10,8 +10,8 @@ use konfidence_types::git::GitAccess;
 use konfidence_types::{Stage, VectorPromotionConfig};
 use kube::ResourceExt;
 
-use crate::settings_and_setup::apps::joining::Circumstances;
-use crate::settings_and_setup::apps::{AUTO_JOIN, Apps, Search, SetupRecord, recorded};
+use crate::setup::apps::joining::Circumstances;
+use crate::setup::apps::{AUTO_JOIN, Apps, Search, SetupRecord, recorded};
 use crate::{GitReleases, access};
 
 /// What a survey depends on in our own cluster. Its result counts only while this stays the same.
@@ -53,7 +53,7 @@ pub(super) async fn run(
     const CONNECTING: &str = "a cluster has not answered yet";
     let Inputs { project, record, allowed, secret, landscapes, targets } = &*inputs;
     let apps = record.file.as_deref().and_then(Apps::parse).ok_or(UNFINISHED)??;
-    let may_read_pods = crate::settings_and_setup::may_read_pods(allowed, "*");
+    let may_read_pods = crate::setup::may_read_pods(allowed, "*");
     let apps = if record.hides_pods { apps.without_pods() } else { apps };
     let secret = secret.as_ref().ok_or(UNFINISHED)?;
     let clusters = ports.clusters.as_deref().ok_or(

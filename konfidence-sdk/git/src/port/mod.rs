@@ -175,6 +175,7 @@ pub enum GitError {
 }
 
 /// Git repositories and their pull requests. [`check_conformance`] tests an implementation.
+#[cfg_attr(feature = "mock", mockall::automock)]
 #[async_trait]
 pub trait Git: Send + Sync + 'static {
     /// Returns the id of the branch's head, as it was at most `max_age` before this call, and after any push that has ended.
@@ -213,10 +214,7 @@ pub trait Git: Send + Sync + 'static {
 
     /// Returns what the host says about the branch's protection, and about the permissions of the credentials.
     #[doc(hidden)]
-    async fn branch_rules(
-        &self,
-        remote: &Remote,
-    ) -> Result<crate::settings_and_setup::internal::BranchRules, GitError> {
+    async fn branch_rules(&self, remote: &Remote) -> Result<crate::setup::internal::BranchRules, GitError> {
         Err(GitError::Refused(format!("the branch protection rules of {} cannot be read", remote.url)))
     }
 
