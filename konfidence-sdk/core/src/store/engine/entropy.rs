@@ -27,6 +27,15 @@ pub fn seeded(seed: u64) -> Entropy {
     })
 }
 
+/// Returns the entropy of an engine that continues at `revision`.
+///
+/// A seeded source repeats its bits after a restart, so a recreated object would get the uid of its predecessor.
+#[cfg(any(test, feature = "engine"))]
+pub(super) fn resumed(mut entropy: Entropy, revision: u64) -> Entropy {
+    let salt = seeded(revision)();
+    Box::new(move || entropy() ^ salt)
+}
+
 /// Returns a version 4 UUID.
 pub(super) fn uid(entropy: &mut Entropy) -> String {
     let high = (entropy() & !0xf000) | 0x4000;

@@ -24,6 +24,7 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use serde_json::Value;
 
+use super::entropy::resumed;
 use super::state::{Place, State};
 use super::{ChangeType, Document, Engine, EngineError, HistoryEntry, Options, ResourceType, Shared};
 
@@ -119,7 +120,8 @@ fn unavailable(message: &Arc<str>) -> EngineError {
 
 impl Engine {
     /// Restores an engine from `saved`; it commits every write to `journal` before publishing it. The history starts
-    /// empty: watches from earlier revisions fail with [`EngineError::Expired`].
+    /// empty: watches from earlier revisions fail with [`EngineError::Expired`]. New objects get new uids, also if
+    /// `options` has the same seed as before the restart.
     ///
     /// The journal gets a thread of its own, which ends with the engine's last clone.
     ///
@@ -127,7 +129,7 @@ impl Engine {
     /// If a saved object is damaged, or the thread cannot be started.
     pub fn restore(options: Options, saved: Saved, journal: Box<dyn Journal>) -> Result<Self, RestoreError> {
         let Options { clock, entropy, history, collector } = options;
-        let mut state = State::new(entropy, history);
+        let mut state = State::new(resumed(entropy, saved.revision), history);
         state.unpublished = Some(Unpublished::default());
         state.restore(saved)?;
         let state = Arc::new(Mutex::new(state));
@@ -155,7 +157,7 @@ impl Engine {
     /// If a saved object is damaged.
     #[doc(hidden)]
     pub fn holding(options: Options, saved: Saved) -> Result<Self, RestoreError> {
-        let engine = Self::new(options);
+        let engine = Self::new(Options { entropy: resumed(options.entropy, saved.revision), ..options });
         engine.with_state(|state| state.restore(saved))?;
         Ok(engine)
     }

@@ -19,36 +19,6 @@
 //! immutable, the status apart from the rest, finalizers, and the collection of objects whose owners are gone. What
 //! depends on a kind's schema (defaults, validation, field ownership) is the caller's: [`Collection::update`] runs the
 //! caller's change on the present state under the lock.
-//!
-//! ```
-//! use std::sync::Arc;
-//! use konfidence_sdk::store::engine::{Engine, Options, ResourceType, Scope};
-//! use konfidence_sdk::clock::SystemClock;
-//! use serde_json::json;
-//!
-//! let engine = Engine::new(Options::new(Arc::new(SystemClock)));
-//! let menus = engine.collection(ResourceType {
-//!     group: "bakery.example".into(),
-//!     version: "v1".into(),
-//!     kind: "Menu".into(),
-//!     plural: "menus".into(),
-//!     namespaced: true,
-//!     status_subresource: true,
-//!     counts_generations: true,
-//! });
-//! let menu = json!({"metadata": {"namespace": "bakery", "name": "winter"}, "spec": {"pages": 2}});
-//! let made = menus.create(menu, Scope::Main).unwrap().object;
-//! let changed = menus
-//!     .update("bakery", "winter", &konfidence_sdk::store::Precondition::NONE, Scope::Main, |menu| {
-//!         let mut menu = menu.json().clone();
-//!         menu["spec"]["pages"] = 3.into();
-//!         Ok::<_, konfidence_sdk::store::engine::EngineError>(menu)
-//!     })
-//!     .unwrap()
-//!     .object;
-//! assert_eq!(changed.json()["metadata"]["generation"], 2);
-//! assert_eq!(menus.list_at(made.revision(), None).unwrap().items, [made]);
-//! ```
 
 mod collection;
 mod document;

@@ -199,6 +199,19 @@ fn an_engine_goes_on_from_what_was_saved() {
 }
 
 #[test]
+fn an_object_that_is_recreated_after_a_restart_has_a_new_uid() {
+    let mut uids = std::collections::BTreeSet::new();
+    let mut revision = 0;
+    for _ in 0..3 {
+        let Bench { engine, verdicts, .. } = bench(Saved { revision, resources: Vec::new() });
+        drop(verdicts);
+        assert!(uids.insert(create(&menus(&engine), menu("winter")).uid().to_owned()));
+        menus(&engine).delete("bakery", "winter", &any(), None).unwrap();
+        revision = engine.revision();
+    }
+}
+
+#[test]
 fn what_no_engine_has_written_is_not_restored() {
     let good = json!({"metadata": {"name": "a", "namespace": "bakery", "uid": "u", "resourceVersion": "5"}});
     let cases = [
