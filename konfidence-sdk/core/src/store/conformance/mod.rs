@@ -1,26 +1,8 @@
 //! Conformance suite for implementations of a store.
 //!
 //! Each law is one async function. The rules of this crate rely on these laws and on nothing else. A law uses only the
-//! ports, on probe kinds of its own; an API server needs their [`definitions`]. The [`Subject`] provides what the ports
-//! do not: empty namespaces, the passing of time, the compaction of history.
-//!
-//! ```
-//! use konfidence_sdk::store::conformance::{self, Site, Subject};
-//! use konfidence_sdk::store::{MemoryStore, StoreError};
-//!
-//! struct InMemory;
-//!
-//! #[async_trait::async_trait]
-//! impl Subject for InMemory {
-//!     type Store = MemoryStore;
-//!     async fn site(&self) -> Result<Site<MemoryStore>, StoreError> {
-//!         Ok(Site { store: MemoryStore::new(), namespace: "bakery".into(), elsewhere: "annex".into() })
-//!     }
-//! }
-//!
-//! let report = futures::executor::block_on(conformance::run(&InMemory));
-//! assert!(report.passed(), "{report}");
-//! ```
+//! ports, on Stages and on probe kinds of its own; an API server needs their [`definitions`]. The [`Subject`] provides
+//! what the ports do not: empty namespaces, the passing of time, the compaction of history.
 
 mod deletes;
 mod fixture;
@@ -39,6 +21,7 @@ pub use report::ConformanceReport;
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
+use konfidence_types::Stage;
 
 use self::fixture::Fixture;
 use self::report::{Breach, LawResult};
@@ -62,7 +45,9 @@ pub trait Subject: Send + Sync + 'static {
         + ObjectWatch<Probe>
         + ObjectStore<NewerProbe>
         + ObjectStore<ClusterProbe>
-        + ObjectStore<UnservedProbe>;
+        + ObjectStore<UnservedProbe>
+        + ObjectStore<Stage>
+        + ObjectWatch<Stage>;
 
     /// Creates a site for one law: a new store, or new namespaces in the same one.
     ///
@@ -145,6 +130,7 @@ fn laws<S: Subject>() -> Vec<Law<S>> {
         reads::a_field_selector_equals_a_filtered_list,
         kinds::a_cluster_scoped_object_has_no_namespace,
         kinds::a_kind_that_is_not_served_is_an_error,
+        kinds::a_stage_with_a_damaged_status_is_read,
         watches::a_watch_shows_every_change_in_order_from_any_version,
         watches::a_watch_without_version_shows_what_is_there_first,
         watches::a_list_and_a_watch_leave_no_gap,

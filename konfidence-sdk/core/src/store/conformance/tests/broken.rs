@@ -167,7 +167,7 @@ impl Broken {
         };
         let collection = self.store.collection::<K>();
         match collection.update(key.namespace(), key.name(), &expected, Scope::Whole, changed) {
-            Ok(written) => Ok(written.object.parse().unwrap()),
+            Ok(_) => Ok(self.store.get(key).await?.unwrap()),
             // The store converts the error.
             Err(_) => self.store.patch(key, patch).await,
         }
@@ -212,6 +212,10 @@ impl<K: Object> ObjectStore<K> for Broken {
     }
 
     async fn get_live(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
+        if self.breaks("a_stage_with_a_damaged_status_is_read") {
+            let stored = self.store.collection::<K>().get(key.namespace(), key.name());
+            return Ok(stored.and_then(|object| object.parse().ok()));
+        }
         Ok(self.store.get(key).await?.map(|object| self.shown(&*object)))
     }
 
