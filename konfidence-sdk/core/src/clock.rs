@@ -61,6 +61,16 @@ pub trait Clock: Send + Sync {
     }
 }
 
+#[cfg(feature = "mock")]
+mockall::mock! {
+    /// A mock of [`Clock`]. Only `now` needs an expectation.
+    pub Clock {}
+
+    impl Clock for Clock {
+        fn now(&self) -> Timestamp;
+    }
+}
+
 impl Clock for Timestamp {
     fn now(&self) -> Timestamp {
         *self

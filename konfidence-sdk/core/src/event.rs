@@ -81,6 +81,16 @@ pub trait EventSink: Send + Sync {
     }
 }
 
+#[cfg(feature = "mock")]
+mockall::mock! {
+    /// A mock of [`EventSink`]. Each event reaches `emit`, also one that is posted.
+    pub EventSink {}
+
+    impl EventSink for EventSink {
+        fn emit(&self, event: Event);
+    }
+}
+
 #[async_trait]
 impl<E: EventSink + ?Sized> EventSink for &E {
     fn emit(&self, event: Event) {

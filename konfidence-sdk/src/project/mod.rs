@@ -6,44 +6,61 @@
 //!
 //! | source file or folder | contents |
 //! |---|---|
-//! | `entry` `request` `error` | the methods of `Project`, their options and their errors |
+//! | `place` `request` `recorded` `error` | the arguments, results and errors of the methods of `Project` |
+//! | `entry` | approving, rejecting, promoting and rolling back |
+//! | `flows` `freezes` `gates` `rollouts` | the operations on each of these, with their warnings |
+//! | `lookups` `app_vectors` | reading one Stage, and finding the vector that a version stands for |
 //! | `guards` | the checks before an approval: warnings, and risks that the approver must accept explicitly |
 //! | `releases` | counting an approval as a vote at a gate, and overriding gates for a rollback |
 //! | `rehearsal` | the store for dry runs, which keeps all writes in memory |
 //! | `operations` `pushes` | `konfidence push` for pushed applications |
 //! | `git` | `konfidence push`, `setup` and `teardown` for projects that are released through git |
+//! | `status` | the status of a project, and the list of all projects |
 //! | `versions` | the versions in each stage, and what promoting a candidate would change |
+//! | `test_project` | a whole project in memory, for tests |
 //! | `schema` | the JSON schema of `konfidence.yaml` |
 
+#[cfg(all(feature = "git", feature = "policy"))]
+mod app_vectors;
 mod builder;
 #[cfg(all(feature = "policy", any(feature = "git", all(feature = "application", feature = "delivery"))))]
 mod commands;
 mod entry;
 mod error;
+mod flows;
+#[cfg(feature = "policy")]
+mod freezes;
+#[cfg(feature = "policy")]
+mod gates;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
 mod git;
 mod guards;
+mod lookups;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod operations;
 mod place;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod pushes;
+mod recorded;
 mod rehearsal;
 mod releases;
 mod request;
+#[cfg(feature = "policy")]
+mod rollouts;
 #[cfg(all(feature = "application", feature = "git"))]
 mod schema;
+mod status;
+#[cfg(feature = "test-util")]
+mod test_project;
 #[cfg(test)]
 mod tests;
 #[cfg(all(feature = "git", feature = "policy"))]
 pub mod versions;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret};
-use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_types::delivery::{DeploymentTarget, VectorActivation};
 use konfidence_types::policy::{GateRecord, Job, StagePolicy};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
@@ -53,15 +70,19 @@ pub use error::ProjectError;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
 pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
 pub use place::Place;
+pub use recorded::Recorded;
 pub use releases::Endorsed;
 pub use request::Request;
 #[cfg(all(feature = "application", feature = "git"))]
 pub use schema::file_schema;
+pub use status::Status;
+#[cfg(feature = "test-util")]
+pub use test_project::TestProject;
 
 use crate::clock::{Clock, SystemClock};
 use crate::event::{EventSink, NoEvents};
-use crate::kernel::{Reader, domain_store};
-use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, Patch, StoreError, Strict};
+use crate::kernel::domain_store;
+use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, StoreError, Strict};
 
 domain_store! {
     /// A store for all Kubernetes resource kinds that the operations of a [`Project`] read and write.
@@ -152,8 +173,6 @@ impl<S> ProjectStore for S where
 pub struct Project<S = ()> {
     name: String,
     store: S,
-    /// The namespace of each Landscape that the builder has declared, by the Landscape's name.
-    namespaces: BTreeMap<String, String>,
     ports: Ports,
 }
 
@@ -182,13 +201,13 @@ impl<S: ProjectStore> Project<S> {
     /// To work on a real cluster, pass `konfidence_kube::store::KubeStore::direct(client)` as `store`.
     pub fn open(store: S, name: impl Into<String>) -> Self {
         let ports = Ports { clock: Arc::new(SystemClock), events: Arc::new(NoEvents) };
-        Self { name: name.into(), store, namespaces: BTreeMap::new(), ports }
+        Self { name: name.into(), store, ports }
     }
 
     /// Makes the project's operations read the time from `clock` instead of the system clock.
     #[must_use]
-    pub fn with_clock(mut self, clock: Arc<dyn Clock>) -> Self {
-        self.ports.clock = clock;
+    pub fn with_clock(mut self, clock: impl Clock + 'static) -> Self {
+        self.ports.clock = Arc::new(clock);
         self
     }
 
@@ -202,48 +221,6 @@ impl<S: ProjectStore> Project<S> {
     /// Returns the store that contains the project's objects.
     pub fn store(&self) -> &S {
         &self.store
-    }
-
-    /// Returns the key (namespace and name) of the Stage `name` in `landscape`, without checking that the Stage exists.
-    ///
-    /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if the Landscape was not declared with [`ProjectBuilder::landscape`]. This
-    /// method therefore always fails for a project from [`Project::open`].
-    pub fn stage(&self, landscape: &str, name: &str) -> Result<Key<Stage>, ProjectError> {
-        let unknown = || ProjectError::UnknownLandscape { landscape: Key::new(&self.name, landscape) };
-        Ok(Key::new(self.namespaces.get(landscape).ok_or_else(unknown)?, name))
-    }
-
-    /// Sets `vector` as the latest vector in the status of the VectorTemplate `template`, as a CI build would.
-    ///
-    /// # Errors
-    /// [`ProjectError::Store`] if the template does not exist, or if another client updates the template at the same
-    /// time.
-    pub async fn publish(&self, template: &str, vector: &str) -> Result<(), ProjectError> {
-        let key = Key::<VectorTemplate>::new(&self.name, template);
-        let template = existing(&self.store, &key).await?;
-        let patch = Patch::edit(&*template, |template| {
-            template.status.get_or_insert_default().latest_vector = Some(vector.into());
-        });
-        self.store.patch_status(&key, &patch).await?;
-        Ok(())
-    }
-
-    /// Returns the vector that a Stage should run (its `spec.vector`), or `None` before the Stage's first promotion.
-    ///
-    /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if the Landscape does not exist or has no namespace yet, and
-    /// [`ProjectError::Store`] if the Stage does not exist.
-    pub async fn vector(&self, landscape: &str, stage: &str) -> Result<Option<String>, ProjectError> {
-        let key = match self.stage(landscape, stage) {
-            Ok(key) => key,
-            Err(unknown) => Key::new(
-                namespace_of(&Reader::cached(&self.store), &self.name, landscape).await?.ok_or(unknown)?,
-                stage,
-            ),
-        };
-        let stage = existing(&self.store, &key).await?;
-        Ok(Some(stage.spec.vector.clone()).filter(|vector| !vector.is_empty()))
     }
 }
 

@@ -9,6 +9,7 @@ mod patterns;
 mod proposals;
 mod search;
 mod statuses;
+mod test_project;
 mod world;
 mod writes;
 
@@ -42,7 +43,7 @@ fn v2_a_tag_that_has_moved_is_not_committed() {
     let assembly = Assembly::new(
         Arc::new(world.registry.clone()),
         Arc::new(FakeCryptography::default()),
-        assembly::Settings::default(),
+        assembly::AssemblySettings::default(),
     );
     let assembly = Reconciler::over(assembly, world.store.clone(), world.clock.clone(), Arc::new(NoEvents));
     block_on(Runner::new(&assembly, world.store.clone()).run_until_idle()).unwrap();

@@ -40,7 +40,7 @@ const LONG_HASH: usize = 20;
 pub struct Versions(BTreeMap<String, String>);
 
 /// One component that differs between two [`Versions`]. A digest is shown only where the tags do not tell the two apart.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "VersionChange")]
 pub struct Change {

@@ -6,7 +6,7 @@ use konfidence_sdk_base::first_of;
 use konfidence_sdk_core::internal::marks::configuration::{Comparison, KeyChange};
 use konfidence_sdk_core::text::OneLine;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Reading, Values, keys, secrets};
 use crate::review::code;
@@ -17,8 +17,8 @@ const MAX_VALUE: usize = 60;
 /// The configuration that the source stage has changed with its newer versions, and that the target does not have.
 ///
 /// It has no values, because its reader may not be allowed to read the repository. Its texts are not escaped.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 #[schemars(rename = "ChangedConfiguration")]
 pub struct Configuration {
@@ -35,7 +35,7 @@ pub struct Configuration {
 }
 
 /// One key or file of a [`Configuration`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ChangedKey {

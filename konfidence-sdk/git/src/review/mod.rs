@@ -26,7 +26,7 @@ pub(crate) use links::{filled_url, is_link};
 pub use runs::Run;
 pub(crate) use runs::of as run_of;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 pub(crate) use text::{code, without_references};
 
 use crate::configuration::text::Configuration;
@@ -62,8 +62,8 @@ impl LandscapeStage {
 }
 
 /// What an approver has to know about one promotion. Its texts are not escaped.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct Review {
     /// The name of the promotion.
@@ -94,7 +94,7 @@ pub struct Review {
 }
 
 /// The author of a rollback, and the reason that they have given.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct RollbackReason {
     /// The user. `None`: a watch has failed.

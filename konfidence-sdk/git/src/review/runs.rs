@@ -9,13 +9,13 @@ use konfidence_sdk_core::internal::stages::Serving;
 use konfidence_types::condition;
 use konfidence_types::condition_type::{READY, STALLED};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::LandscapeStage;
 
 /// A vector in one stage, as evidence for its promotion to another.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 #[schemars(rename = "StageRun")]
 pub struct Run {

@@ -84,7 +84,7 @@ fn rollout_with_reference(analysis: &Analysis<'_>) -> Vec<Value> {
     all
 }
 
-impl Team<'_> {
+impl Team {
     /// Lets `tool` analyse each new tag, and reject these `STAGE:TAG`.
     fn analyse(&self, tool: Tool, rejected: &'static [&'static str]) {
         let stages = RefCell::new(BTreeMap::<String, (String, String, i64)>::new());
@@ -169,7 +169,7 @@ fn v110_an_unknown_workload_needs_an_approval_in_the_next_stage() {
 /// Returns the image of the template, that of the pod, and what the kubelet has pulled, for a stage and a tag.
 type Images = fn(&str, &str) -> [String; 3];
 
-fn release_with(team: &Team<'_>, images: Images) {
+fn release_with(team: &Team, images: Images) {
     *team.resources.borrow_mut() = Box::new(move |folder, tag, now| {
         let [template, pod, pulled] = images(folder.rsplit('/').next().unwrap(), tag);
         let mut all = deployment(folder, &format!("cart:{tag}"), &[Pod::Runs], now);

@@ -11,7 +11,7 @@ use super::has;
 use super::world::{Team, file, ready, story};
 use crate::host::remote;
 
-impl Team<'_> {
+impl Team {
     pub(super) fn change(&self, folder: &str, values: &str) {
         self.commit(folder, values);
         self.wait();

@@ -14,7 +14,7 @@ fn v80_a_new_repository_needs_a_person_once() {
     story(|team| with_new_repository(team, ""));
 }
 
-fn with_new_repository(team: &Team<'_>, prod: &str) {
+fn with_new_repository(team: &Team, prod: &str) {
     for folder in ["cart/dev", "cart/prod"] {
         team.commit(folder, "tag: v1\nrepository: old/cart");
     }
@@ -43,7 +43,7 @@ fn set_with(stage: &str, version: &str) -> String {
 }
 
 /// Returns the parent of each stage, and with `has_children` the Applications that are generated. The chart 1.2.0 fails.
-fn parents(team: &Team<'_>, has_children: bool) -> Vec<Value> {
+fn parents(team: &Team, has_children: bool) -> Vec<Value> {
     let application = |name: String, source: Value, status: Value| {
         let sync = json!({"status": "Synced", "revision": team.head(), "comparedTo": {"source": source}});
         let mut all = json!({"metadata": {"namespace": "argocd", "name": name}, "spec": {"source": source}});
@@ -103,7 +103,7 @@ fn v79_a_parent_holds_a_chart_until_an_approval_or_a_set_up() {
 #[test]
 fn v94_the_health_of_the_next_chart_confirms_no_earlier_one() {
     /// An Application that renders the chart which its folder names.
-    fn in_folder(team: &Team<'_>) -> Vec<Value> {
+    fn in_folder(team: &Team) -> Vec<Value> {
         let of_stage = |pair: &[Value]| {
             let mut application = pair[0].clone();
             application["status"]["resources"] = json!([]);
@@ -112,7 +112,7 @@ fn v94_the_health_of_the_next_chart_confirms_no_earlier_one() {
         };
         parents(team, true).chunks(2).map(of_stage).collect()
     }
-    fn overtake(team: &Team<'_>) {
+    fn overtake(team: &Team) {
         for stage in ["dev", "prod"] {
             team.commit(&format!("web/{stage}"), &set_with(stage, "1.0.0"));
         }
@@ -145,7 +145,7 @@ fn v94_the_health_of_the_next_chart_confirms_no_earlier_one() {
 }
 
 /// Releases v2 to a prod that has errors between these seconds after the commit to dev. Returns prod's cell every 30 seconds.
-fn checked(team: &Team<'_>, errors: std::ops::Range<i64>) -> String {
+fn checked(team: &Team, errors: std::ops::Range<i64>) -> String {
     let check = "{name: errors, for: 1m, prometheus: {server: main, query: 'rate(errors[1m])', max: 0.1}}";
     team.set_up(&format!("approval: false, soak: 0s, checks: [{check}]"), |_| ());
     team.wait();

@@ -186,7 +186,7 @@ fn v133_a_provider_without_an_api_is_refused() {
 }
 
 /// Applies the StagePolicy `own` with one gate, and returns its condition `Ready`.
-fn own_policy(team: &Team<'_>, target: &Value, mut gate: Value) -> String {
+fn own_policy(team: &Team, target: &Value, mut gate: Value) -> String {
     gate["name"] = "own".into();
     let policy = json!({
         "apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy",
@@ -197,7 +197,7 @@ fn own_policy(team: &Team<'_>, target: &Value, mut gate: Value) -> String {
     readiness(team)
 }
 
-fn readiness(team: &Team<'_>) -> String {
+fn readiness(team: &Team) -> String {
     let policies = team.all::<StagePolicy>();
     let conditions = policies[0]["status"]["conditions"].as_array().unwrap();
     let ready = conditions.iter().find(|condition| condition["type"] == "Ready").unwrap();

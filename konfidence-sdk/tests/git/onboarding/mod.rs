@@ -205,7 +205,7 @@ fn v64_pruning_and_the_end_leave_no_request_token_or_role() {
 
         let head = team.head();
         let plan = ready(team.project.plan_teardown("konfidence-system", "konfidence")).unwrap();
-        ready(team.project.tear_down(&plan, &*team.git, team)).unwrap();
+        ready(team.project.tear_down(&plan, &team.git, team)).unwrap();
         team.wait();
         assert_eq!((team.git.open_pull_requests().len(), team.rbac.borrow().len(), team.head()), (0, 0, head));
         let left = [

@@ -15,7 +15,7 @@ use crate::host::remote;
 
 const BY_HAND: &str = "pullRequest: true";
 
-impl Team<'_> {
+impl Team {
     /// Returns the number and the branch of each open pull request, the oldest first.
     fn requests(&self) -> Vec<(u64, String)> {
         let listed = ready(self.git.list_pull_requests(&remote())).unwrap();
@@ -105,7 +105,7 @@ fn p18_a_rejection_outlasts_the_adoption_of_a_commit() {
 }
 
 /// Opens a pull request for prod, as another installation has.
-fn propose(team: &Team<'_>, branch: &str, folder: &str, message: &str) {
+fn propose(team: &Team, branch: &str, folder: &str, message: &str) {
     let mut commit = konfidence_sdk::git::Commit::default();
     (commit.parent, commit.message, commit.new_branch) = (team.head(), message.into(), Some(branch.into()));
     commit.files.insert(format!("{folder}/values.yaml"), "tag: v7".into());

@@ -44,7 +44,7 @@ fn settings() -> String {
 }
 
 /// Makes the team's commits, with `set_up` and `wait` in between. The records name these commits, so do not change them.
-fn commit_history(team: &Team<'_>, set_up: impl Fn(), wait: impl Fn()) {
+fn commit_history(team: &Team, set_up: impl Fn(), wait: impl Fn()) {
     team.add("bot/dev", "tag: v1");
     team.add("bot/prod", MARKED);
     set_up();
@@ -55,7 +55,7 @@ fn commit_history(team: &Team<'_>, set_up: impl Fn(), wait: impl Fn()) {
     wait();
 }
 
-fn approve(team: &Team<'_>, user: &str) {
+fn approve(team: &Team, user: &str) {
     let review = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
     let keys: Vec<_> = review.configuration.iter().flat_map(|list| &list.keys).map(|key| &*key.key).collect();
     assert_eq!(keys, ["queue"]);
@@ -92,14 +92,13 @@ fn a_project_with_one_file_of_a_release_goes_on() {
     let recorded: Vec<Saved> = files.map(|file| serde_json::from_reader(GzDecoder::new(file)).unwrap()).collect();
     assert!(!recorded.is_empty(), "the recorded project is missing");
     for mut saved in recorded {
-        let clock = Arc::new(ManualClock::new(saved.now));
+        let clock = ManualClock::new(saved.now);
         let of_kind =
             |kind: &Collection| (kind.resource(), saved.objects.remove(&*kind.resource().plural).unwrap_or_default());
         let resources = collections(&MemoryStore::new()).iter().map(of_kind).collect();
-        // With the first seed, new objects would get the uids of old ones.
-        let options = Options { entropy: engine::seeded(saved.revision), ..Options::new(clock.clone()) };
+        let options = Options::new(Arc::new(clock.clone()));
         let engine = Engine::holding(options, engine::Saved { revision: saved.revision, resources }).unwrap();
-        story_over(engine, clock, |team| {
+        story_over(MemoryStore::over(engine), clock, |team| {
             commit_history(team, || (), || ());
             let head = team.head();
             team.wait();

@@ -67,7 +67,7 @@ fn image(folder: &str, tag: &str) -> String {
     format!("{}:{tag}", folder.split('/').next().unwrap())
 }
 
-impl Team<'_> {
+impl Team {
     fn now(&self) -> i64 {
         self.clock.now().as_second()
     }
@@ -386,7 +386,7 @@ fn v102_a_lost_permission_holds_a_version_unless_the_project_has_no_pods() {
         story(move |team| {
             team.run_well();
             team.set_up(DIRECT, if hides_pods { |request| request.hides_pods = true } else { |_| () });
-            team.cluster.0.forbid("Pod");
+            team.cluster.forbid("Pod");
             team.commit("cart/dev", "tag: v2");
             team.pass(300);
             assert_eq!(team.values("cart/prod") == "tag: v2", hides_pods, "{}", team.status());

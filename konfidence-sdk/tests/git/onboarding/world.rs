@@ -1,4 +1,4 @@
-//! A team's repository and cluster in memory, under the real controllers, and an admin who uses only the SDK's public entry.
+//! A test project whose Argo CD each story controls, and an admin who uses only the SDK's public entry.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -8,23 +8,13 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use jiff::SignedDuration;
-use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::clock::{Clock, ManualClock};
-use konfidence_sdk::delivery::{self, Delivery};
-use konfidence_sdk::event::NoEvents;
-use konfidence_sdk::git::{ClusterCache, Clusters, Git, GitReleases, MemoryGit, NewApps, Settings};
-use konfidence_sdk::kernel::{Reconciler, Runner};
-use konfidence_sdk::landscape::{self, Landscapes};
+use konfidence_sdk::git::{ClusterCache, Git, MemoryGit};
 use konfidence_sdk::outgoing::{Request, Response};
-use konfidence_sdk::policy::{Checks, Policies};
 use konfidence_sdk::project::pushes::PushesError;
-use konfidence_sdk::project::{Project, ProjectError, SetupHost, SetupPlan, SetupRequest, TeardownHost};
-use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::store::engine::{Document, Engine, EngineError, Options, Scope};
-use konfidence_sdk::store::{MemoryStore, Namespace, Object, Precondition};
-use konfidence_sdk::types::delivery::DeploymentTarget;
-use konfidence_sdk::types::policy::{Author, StagePolicy};
-use konfidence_sdk::types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
+use konfidence_sdk::project::{Project, ProjectError, SetupHost, SetupPlan, SetupRequest, TeardownHost, TestProject};
+use konfidence_sdk::store::{MemoryStore, Object};
+use konfidence_sdk::types::policy::Author;
 use serde_json::{Value, json};
 
 use crate::host::{URL, remote};
@@ -39,15 +29,6 @@ pub(super) fn file(prod: &str) -> String {
         "project: shop\ngit: {{url: '{URL}'}}\nstages:\n  dev: {{}}\n  prod: {{{prod}}}\n\
          apps: [{{fields: [{{file: '{{app}}/{{stage}}/values.yaml', path: '**.tag'}}]}}]"
     )
-}
-
-#[derive(Default)]
-pub(super) struct OneCluster(pub(super) ClusterCache);
-
-impl Clusters for OneCluster {
-    fn watch(&self, _: Option<&str>) -> ClusterCache {
-        self.0.clone()
-    }
 }
 
 /// The Unix times during which the application has errors.
@@ -65,10 +46,10 @@ fn rate_of(errors: &Errors, request: &Request) -> Response {
 
 type Resources = Box<dyn Fn(&str, &str, i64) -> Vec<Value>>;
 
-pub(super) struct Team<'a> {
+pub(super) struct Team {
     pub(super) errors: Errors,
     /// Returns further Applications at each sync.
-    pub(super) others: Cell<fn(&Team<'_>) -> Vec<Value>>,
+    pub(super) others: Cell<fn(&Team) -> Vec<Value>>,
     /// Returns the resources and the pods of an `APP/STAGE` that has a tag, at a Unix time.
     pub(super) resources: RefCell<Resources>,
     /// Whether the tag is the version of a chart, which the Application has as a further source.
@@ -76,80 +57,45 @@ pub(super) struct Team<'a> {
     /// A kind that may not be listed.
     pub(super) forbidden: Cell<&'static str>,
     pub(super) project: Project<MemoryStore>,
-    pub(super) git: Arc<MemoryGit>,
+    pub(super) git: MemoryGit,
     /// The kind and the name of each role and binding.
     pub(super) rbac: RefCell<BTreeSet<String>>,
-    /// The targets that the admin has created. An apply removes fields only from those.
-    own_targets: RefCell<BTreeSet<String>>,
-    pub(super) clock: Arc<ManualClock>,
-    pub(super) cluster: Arc<OneCluster>,
+    pub(super) clock: ManualClock,
+    pub(super) cluster: ClusterCache,
     /// The name of each Application, and the `APP/STAGE` that it applies.
     applications: RefCell<Vec<(String, String)>>,
-    turn: RefCell<&'a mut dyn FnMut()>,
+    shop: TestProject,
 }
 
 /// Runs a story about a repository in which `cart` has v1 in dev and prod.
-pub(super) fn story(action: impl FnOnce(&Team<'_>)) {
-    let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
-    let engine = Engine::new(Options::new(clock.clone()));
-    story_over(engine, clock, |team| {
+pub(super) fn story(action: impl FnOnce(&Team)) {
+    let clock = ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap());
+    story_over(MemoryStore::with_clock(clock.clone()), clock, |team| {
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "konfidence-system"}});
         ready(team.apply(&namespace)).unwrap();
         action(team);
     });
 }
 
-/// Does the same with the objects that `engine` holds.
-pub(super) fn story_over(engine: Engine, clock: Arc<ManualClock>, action: impl FnOnce(&Team<'_>)) {
-    let store = MemoryStore::over(engine);
-    let git = Arc::new(MemoryGit::default());
-    let cluster = Arc::new(OneCluster::default());
-    for kind in ClusterCache::kinds() {
-        cluster.0.listed(&kind.kind, &BTreeSet::new());
-    }
-    let releases =
-        GitReleases::new(git.clone(), Settings::default()).with_cluster(store.clone()).with_clusters(cluster.clone());
+/// Does the same with the objects that `store` holds.
+pub(super) fn story_over(store: MemoryStore, clock: ManualClock, action: impl FnOnce(&Team)) {
+    let shop = TestProject::without_applier("shop", store, clock);
     let errors = Errors::default();
     let measured = errors.clone();
-    let checks = Checks::new(Arc::new(move |request: &Request| Ok(rate_of(&measured, request))), "konfidence-system");
-    macro_rules! runners {
-        ($($name:ident = $reconciler:expr;)+) => {$(
-            let $name = $reconciler.with_clock(clock.clone());
-            let mut $name = Runner::new(&$name, store.clone());
-        )+};
-    }
-    runners! {
-        new_apps = NewApps::new(releases.clone()).over(store.clone());
-        releases = releases.over(store.clone());
-        promotions = Promotions::over(store.clone());
-        policies = Reconciler::new(Policies::new(checks), Arc::new(store.clone()), clock.clone(), Arc::new(NoEvents));
-        delivery = Delivery::over(store.clone(), delivery::Settings::default());
-        landscapes = Landscapes::over(store.clone(), landscape::Settings::default());
-    }
-    let mut turn = || {
-        ready(new_apps.run_until_idle()).unwrap();
-        ready(policies.run_until_idle()).unwrap();
-        ready(releases.run_until_idle()).unwrap();
-        ready(promotions.run_until_idle()).unwrap();
-        ready(delivery.run_until_idle()).unwrap();
-        ready(landscapes.run_until_idle()).unwrap();
-    };
-    let project = Project::open(store.clone(), "shop").with_clock(clock.clone());
-    let (rbac, own_targets, applications) = Default::default();
+    shop.answer_checks(move |request| Ok(rate_of(&measured, request)));
     let team = Team {
         errors,
         others: Cell::new(|_| Vec::new()),
         resources: RefCell::new(Box::new(|_, _, _| Vec::new())),
         is_chart: Cell::new(false),
         forbidden: Cell::new(""),
-        project,
-        git,
-        rbac,
-        own_targets,
-        clock,
-        cluster,
-        applications,
-        turn: RefCell::new(&mut turn),
+        project: shop.project().clone(),
+        git: shop.git().clone(),
+        rbac: RefCell::default(),
+        clock: shop.clock().clone(),
+        cluster: shop.cluster(),
+        applications: RefCell::default(),
+        shop,
     };
     team.add("cart/dev", "tag: v1");
     team.add("cart/prod", "tag: v1");
@@ -165,7 +111,7 @@ fn with_chart(mut application: Value, version: &str) -> Value {
     application
 }
 
-impl Team<'_> {
+impl Team {
     pub(super) fn commit(&self, folder: &str, values: &str) {
         self.git.commit("main", &format!("{folder}/values.yaml"), values);
     }
@@ -187,7 +133,7 @@ impl Team<'_> {
 
     pub(super) fn rename_applications(&self) {
         self.applications.borrow_mut().iter_mut().for_each(|(name, _)| name.push('x'));
-        self.cluster.0.listed("Application", &BTreeSet::new());
+        self.cluster.listed("Application", &BTreeSet::new());
     }
 
     pub(super) fn add(&self, folder: &str, values: &str) {
@@ -197,9 +143,9 @@ impl Team<'_> {
 
     pub(super) fn sync(&self) {
         for application in self.others.get()(self) {
-            self.cluster.0.put("Application", application);
+            self.cluster.put("Application", application);
         }
-        self.cluster.0.listed("Job", &BTreeSet::new());
+        self.cluster.listed("Job", &BTreeSet::new());
         for (name, folder) in &*self.applications.borrow() {
             let values = self.values(folder);
             let tag = values.split_whitespace().nth(1).unwrap_or("none");
@@ -212,7 +158,7 @@ impl Team<'_> {
                 let listed =
                     json!({"group": group, "kind": kind, "namespace": metadata["namespace"], "name": metadata["name"]});
                 resources.extend(metadata["ownerReferences"].is_null().then_some(listed));
-                self.cluster.0.put(kind, object.clone());
+                self.cluster.put(kind, object.clone());
             }
             let source = json!({"repoURL": URL, "targetRevision": "main", "path": folder});
             let application = json!({
@@ -226,22 +172,15 @@ impl Team<'_> {
                 },
             });
             self.cluster
-                .0
                 .put("Application", if self.is_chart.get() { with_chart(application, tag) } else { application });
         }
         if !self.forbidden.get().is_empty() {
-            self.cluster.0.forbid(self.forbidden.get());
+            self.cluster.forbid(self.forbidden.get());
         }
     }
 
     pub(super) fn reconcile(&self) {
-        let revision = || self.project.store().engine().revision();
-        let has_rested = (0..50).any(|_| {
-            let before = revision();
-            self.turn.borrow_mut()();
-            revision() == before
-        });
-        assert!(has_rested, "the controllers keep writing");
+        ready(self.shop.advance(Duration::ZERO)).unwrap();
     }
 
     /// Lets eight polls pass, which is time for a version to run in dev for two minutes and to reach prod.
@@ -250,7 +189,7 @@ impl Team<'_> {
     }
 
     pub(super) fn plan(&self, file: &str, options: fn(&mut SetupRequest)) -> Result<SetupPlan, ProjectError> {
-        let mut request = SetupRequest::new(file, self.git.clone(), self.cluster.clone());
+        let mut request = self.shop.setup_request(file);
         options(&mut request);
         ready(self.project.plan_setup(&request, self))
     }
@@ -280,39 +219,17 @@ impl Team<'_> {
     }
 }
 
-impl SetupHost for Team<'_> {
+impl SetupHost for Team {
     async fn apply(&self, object: &Value) -> Result<(), PushesError> {
         let kind = object["kind"].as_str().unwrap();
-        let [namespace, name] = ["namespace", "name"].map(|key| object["metadata"][key].as_str().unwrap_or_default());
-        macro_rules! collection {
-            ($($kind:ident)+) => { [$(self.project.store().collection::<$kind>()),+].into_iter().find(|it| *it.resource().kind == *kind) };
+        if kind.contains("Role") {
+            self.rbac.borrow_mut().insert(format!("{kind} {}", object["metadata"]["name"].as_str().unwrap()));
         }
-        let Some(collection) = collection!(Namespace Secret Landscape VectorTemplate VectorPromotionConfig Stage DeploymentTarget StagePolicy)
-        else {
-            self.rbac.borrow_mut().insert(format!("{kind} {name}"));
-            return Ok(());
-        };
-        let changed = |stored: &Document| {
-            let mut json = stored.json().clone();
-            json_patch::merge(&mut json, object);
-            if kind == "DeploymentTarget" && self.own_targets.borrow().contains(&format!("{namespace}/{name}")) {
-                json["spec"] = object["spec"].clone();
-            }
-            Ok::<_, EngineError>(json)
-        };
-        if collection.create(object.clone(), Scope::Whole).is_err() {
-            collection
-                .update(namespace, name, &Precondition { uid: None, resource_version: None }, Scope::Whole, changed)
-                .unwrap();
-        } else {
-            self.own_targets.borrow_mut().insert(format!("{namespace}/{name}"));
-        }
-        self.reconcile();
-        Ok(())
+        self.shop.apply(object).await
     }
 
     async fn author(&self) -> Result<Author, PushesError> {
-        Ok(Author::new("admin", Vec::new()))
+        self.shop.author().await
     }
 
     async fn pause(&self, _: Duration) {
@@ -322,7 +239,7 @@ impl SetupHost for Team<'_> {
     }
 }
 
-impl TeardownHost for Team<'_> {
+impl TeardownHost for Team {
     async fn delete_rbac(&self, kind: &str, _: Option<&str>, name: &str) -> Result<(), PushesError> {
         self.rbac.borrow_mut().remove(&format!("{kind} {name}"));
         Ok(())

@@ -16,6 +16,7 @@ mod tests;
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
@@ -39,7 +40,7 @@ pub trait WatchOver<T> {
 /// [`wake_up`](Self::wake_up), and repeats. Changes are delivered between passes: if another writer replaces a state
 /// while a pass runs, the pass may read the newer state before the domain has seen the older one.
 pub struct Runner<'a, D: Domain> {
-    reconciler: &'a Reconciler<D>,
+    reconciler: Held<'a, Reconciler<D>>,
     feeds: Vec<Box<dyn Feed<D>>>,
     queue: BTreeSet<(Timestamp, D::Key)>,
     due: BTreeMap<D::Key, Timestamp>,
@@ -47,9 +48,41 @@ pub struct Runner<'a, D: Domain> {
     jobs: Jobs,
 }
 
+/// A value that is borrowed or owned.
+enum Held<'a, T> {
+    Borrowed(&'a T),
+    Owned(Box<T>),
+}
+
+impl<T> Deref for Held<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        match self {
+            Self::Borrowed(value) => value,
+            Self::Owned(value) => value,
+        }
+    }
+}
+
 impl<'a, D: Domain> Runner<'a, D> {
     /// Creates the loop. `store` provides the watches and has the same objects as the reconciler's store.
     pub fn new<T>(reconciler: &'a Reconciler<D>, store: T) -> Self
+    where
+        D::Store: WatchOver<T>,
+    {
+        Self::holding(Held::Borrowed(reconciler), store)
+    }
+
+    /// Creates a loop that owns its reconciler, so that a struct can keep it.
+    pub fn owning<T>(reconciler: Reconciler<D>, store: T) -> Self
+    where
+        D::Store: WatchOver<T>,
+    {
+        Self::holding(Held::Owned(Box::new(reconciler)), store)
+    }
+
+    fn holding<T>(reconciler: Held<'a, Reconciler<D>>, store: T) -> Self
     where
         D::Store: WatchOver<T>,
     {
@@ -68,7 +101,7 @@ impl<'a, D: Domain> Runner<'a, D> {
             let now = self.reconciler.clock().now();
             for feed in 0..self.feeds.len() {
                 let interrupted = |error| Interrupted { failure: From::from(error), steps: 0 };
-                while let Some(keys) = self.feeds[feed].next(self.reconciler).await.map_err(interrupted)? {
+                while let Some(keys) = self.feeds[feed].next(&self.reconciler).await.map_err(interrupted)? {
                     for key in keys {
                         self.enqueue(key, now);
                     }
