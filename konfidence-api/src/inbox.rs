@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_sdk::types::pipeline::{self, Preparation};
 use konfidence_sdk::types::upgrade::{UpgradeCondition, UpgradeRun};
@@ -12,7 +13,7 @@ use konfidence_sdk::{ResourceExt, Timestamp};
 
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::{Area, Board, Call, Flow, Standing, count, encode, gates, pipelines, stage_title, visible, voter};
+use crate::read::{Area, Board, Call, Flow, count, encode, gates, pipelines, stage_title, visible, voter};
 
 pub(crate) enum Decision {
     /// A candidate that waits for approval.
@@ -110,7 +111,7 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
                 }
             }
         }
-        if board.counts.keys().any(|(.., standing)| *standing >= Standing::Moving)
+        if board.counts.keys().any(|(.., state)| state.is_some_and(StageState::is_unsettled))
             && may(Operation::Approve(String::new()), project).await?
         {
             decisions.extend(steps(call, project, &board).await?);
@@ -141,7 +142,7 @@ pub(crate) async fn newest(call: &Call, projects: &[String]) -> Answer<Vec<Decis
 
 /// Returns the steps of a project's rollouts that need an approver.
 async fn steps(call: &Call, project: &str, board: &Board) -> Answer<Vec<Decision>> {
-    let moving = board.flows.iter().filter(|flow| flow.standing >= Standing::Moving);
+    let moving = board.flows.iter().filter(|flow| flow.stage_state.is_some_and(StageState::is_unsettled));
     let targets: std::collections::BTreeMap<_, _> =
         moving.filter_map(|flow| Some((&flow.config.spec.target, flow.stage(&flow.ends()[1])?))).collect();
     let mut steps = Vec::new();

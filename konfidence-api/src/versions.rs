@@ -1,7 +1,7 @@
 //! The versions and candidates of a project that is released through git. Pages and routes both read them here, with the same permissions.
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{self, LandscapeStage, reviews_of};
+use konfidence_sdk::project::versions::internal::{LandscapeStage, reviews_of};
 use konfidence_sdk::project::versions::{Review, VersionTable};
 use konfidence_sdk::promotion::Phase;
 use konfidence_sdk::types::{TargetRef, VectorPromotion, VectorPromotionConfig};
@@ -20,14 +20,13 @@ pub(crate) async fn stages(call: &Call) -> Answer<Vec<LandscapeStage>> {
 }
 
 pub(crate) async fn table(call: &Call, stages: &[LandscapeStage]) -> Answer<VersionTable> {
-    let overview = Box::pin(call.cached_promotions().overview(&call.project)).await?;
     let mut gates = Vec::new();
     for placed in stages {
         gates.extend(read::gates(call, &call.project, &placed.landscape, &placed.stage).await?);
     }
     let templates = read::visible(call, &call.project).await?;
     let promotions = read::visible(call, &call.project).await?;
-    Ok(internal::table(&overview, stages, &promotions, &gates, &templates, call.now()))
+    Ok(call.cached_project().versions_among(stages, &promotions, &gates, &templates).await?)
 }
 
 /// Returns what waits for the app and the stage that the route names.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::authorization::v1::{SelfSubjectRulesReview, SelfSubjectRulesReviewSpec};
+use konfidence_sdk::project::{Project, ProjectError};
 use konfidence_sdk::store::{Namespace, ObjectStore, Query, StoreError};
 use konfidence_types::{Landscape, label};
 use kube::api::PostParams;
@@ -14,9 +15,9 @@ use crate::format::complain;
 
 /// Returns their names in order, and says if others may have been left out.
 pub(crate) async fn readable(cluster: &Cluster) -> Result<BTreeSet<String>, Failure> {
-    match cluster.store.list(&Query::<Landscape>::all()).await {
-        Ok(listed) => return Ok(listed.items.iter().filter_map(|landscape| landscape.namespace()).collect()),
-        Err(StoreError::Forbidden { .. }) => {}
+    match Project::list(&cluster.store).await {
+        Ok(names) => return Ok(names.into_iter().collect()),
+        Err(ProjectError::Store(StoreError::Forbidden { .. })) => {}
         Err(error) => return Err(cluster.read_failure(error)),
     }
     let mut projects = BTreeSet::new();

@@ -6,23 +6,18 @@ use clap::Args;
 use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::delivery::{release_steps, stage_reports};
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::policy::Policies;
 use konfidence_sdk::policy::{GateState, StageGates};
-use konfidence_sdk::project::Project;
-use konfidence_sdk::project::versions::VersionTable;
-use konfidence_sdk::project::versions::internal::Listing;
-use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::project::versions::StageState;
+use konfidence_sdk::project::{self, ProjectError};
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
-use konfidence_sdk::store::{ObjectStore, Query, StoreError};
+use konfidence_sdk::store::StoreError;
 use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
-
-use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::pushes::Origin;
-use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
+use konfidence_types::{Condition, ServingReason, SourceRef, StageReason, condition, condition_type};
 
 use crate::agents::anchored;
 use crate::application::origins;
@@ -61,13 +56,9 @@ pub(crate) struct Status {
 #[derive(serde::Serialize)]
 struct Printed {
     #[serde(flatten)]
-    overview: Overview,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    policies: Vec<StageGates>,
+    status: project::Status,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     origins: Vec<Origin>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    versions: Option<VersionTable>,
 }
 
 impl Status {
@@ -77,30 +68,29 @@ impl Status {
         if self.all_namespaces {
             return Box::pin(self.of_all_projects(cluster)).await;
         }
-        let store = Listing::over(cluster.store.clone());
-        let overview = overview(&cluster, &store).await;
-        if overview.as_ref().ok().is_none_or(|overview| overview.chains.is_empty())
-            && !matches!(overview, Err(StoreError::Unavailable { .. }))
+        let status = cluster.project().status().await;
+        if status.as_ref().ok().is_none_or(|status| status.chains.is_empty())
+            && !matches!(status, Err(ProjectError::Store(StoreError::Unavailable { .. })))
         {
             let anchors = anchored::all(&cluster, self.cluster.namespace.as_deref()).await?;
             if !anchors.is_empty() {
                 return anchored::print(&cluster, &anchors, self.output).await;
             }
         }
-        let overview = match overview {
-            Ok(overview) => overview,
+        let status = match status {
+            Ok(status) => status,
             Err(error) => return Err(anchored::redirect(&cluster, cluster.read_failure(error)).await),
         };
-        if overview.chains.is_empty() && hints::lacks_namespace(&cluster).await {
-            complain(format!("namespace {} does not exist: name that of a project with -n", overview.project));
-            return self.output.map_or(Ok(()), |format| format.print(&overview));
+        if status.chains.is_empty() && hints::lacks_namespace(&cluster).await {
+            complain(format!("namespace {} does not exist: name that of a project with -n", status.project));
+            return self.output.map_or(Ok(()), |format| format.print(&status));
         }
         hints::no_controller(&cluster).await.into_iter().for_each(complain);
-        let mut serving = overview.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.serving);
+        let mut serving = status.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.serving);
         if serving.any(|serving| serving.has_application) {
             hints::absent_controllers(&cluster).await.into_iter().for_each(complain);
         }
-        let printed = Printed::read(&cluster, store, overview).await?;
+        let printed = Printed { status, origins: origins::stored(&cluster).await };
         crate::git::apps::notes_on_checkout(&cluster).await.into_iter().flatten().for_each(complain);
         match self.output {
             Some(format) => format.print(&printed),
@@ -116,9 +106,8 @@ impl Status {
         let mut all = Vec::new();
         for (place, project) in projects.into_iter().enumerate() {
             cluster.namespace = project;
-            let store = Listing::over(cluster.store.clone());
-            let overview = overview(&cluster, &store).await.map_err(|error| cluster.read_failure(error))?;
-            let printed = Printed::read(&cluster, store, overview).await?;
+            let status = cluster.project().status().await.map_err(|error| cluster.read_failure(error))?;
+            let printed = Printed { status, origins: origins::stored(&cluster).await };
             if self.output.is_some() {
                 all.push(printed);
             } else {
@@ -130,36 +119,9 @@ impl Status {
     }
 }
 
-async fn overview(cluster: &Cluster, store: &Listing) -> Result<Overview, StoreError> {
-    Promotions::over(store.clone()).with_clock(cluster.clock.clone()).overview(&cluster.namespace).await
-}
-
 impl Printed {
-    async fn read(cluster: &Cluster, store: Listing, overview: Overview) -> Result<Self, Failure> {
-        let policies =
-            match Policies::over(store.clone()).with_clock(cluster.clock.clone()).overview(&cluster.namespace).await {
-                // Roles from before policies cannot read them.
-                Err(StoreError::Forbidden { .. }) => Vec::new(),
-                policies => policies.map_err(|error| cluster.read_failure(error))?,
-            };
-        // A policy with a misspelt target belongs to no stage, and only the controller knows its servers.
-        for policy in
-            store.list(&Query::<StagePolicy>::within(&cluster.namespace)).await.map(|it| it.items).unwrap_or_default()
-        {
-            let lost = policy.conditions().iter().filter(|it| {
-                it.status == "False"
-                    && matches!(it.reason.parse(), Ok(PolicyReason::TargetNotFound | PolicyReason::InvalidPolicy))
-            });
-            lost.for_each(|it| {
-                complain(format!("warning: policy {}: {}", kube::ResourceExt::name_any(&*policy), it.message));
-            });
-        }
-        let versions = Project::open(store, &cluster.namespace).with_clock(cluster.clock.clone()).versions().await?;
-        Ok(Self { overview, policies, origins: origins::stored(cluster).await, versions })
-    }
-
     async fn show(self, cluster: &Cluster, shows_all: bool) -> Result<(), Failure> {
-        let Self { mut overview, policies, origins, versions } = self;
+        let Self { status: project::Status { mut overview, states, policies, versions, .. }, origins } = self;
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
         let hidden =
             if overview.problems.is_empty() { BTreeMap::new() } else { hints::hidden_landscapes(cluster).await };
@@ -178,14 +140,13 @@ impl Printed {
         let pushes = origins::of_stages(cluster, &overview, origins).await;
         let releases: Vec<_> = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(release).collect();
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
-            stage.serving.take_if(|serving| is_unused(serving));
+            if states.get(&stage_name(stage)).is_some_and(|state| !state.is_deployed) {
+                stage.serving.take_if(|serving| serving.vector.is_none());
+            }
         }
 
+        // The status names an empty project among its problems.
         if overview.chains.is_empty() {
-            let project = &overview.project;
-            complain(format!(
-                "namespace {project} has no templates, configs or landscapes with stages: name that of a project with -n"
-            ));
             return Ok(());
         }
         wording::adopt(cluster).await;
@@ -194,7 +155,7 @@ impl Printed {
         if !failed_returns.is_empty() {
             say("")?;
         }
-        data(table(&overview, &hidden))?;
+        data(table(&overview, &states, &hidden))?;
         let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &policies)).chain(pushes).collect();
         if !notes.is_empty() {
             say("")?;
@@ -243,20 +204,10 @@ fn failed_returns(overview: &Overview) -> Vec<String> {
     lines.collect()
 }
 
-/// Returns whether delivery runs for a stage without a Gateway API and without a deployed vector. That is the state of
-/// every stage in a `konfidence dev` that is used for promotions alone, and its user has nothing to mend unless it is stalled.
-fn is_unused(serving: &ServingOverview) -> bool {
-    let reason = |type_| condition(&serving.conditions, type_).map_or("", |condition| &*condition.reason);
-    serving.vector.is_none()
-        && condition(&serving.conditions, condition_type::STALLED).is_none()
-        && reason(condition_type::SERVING) == ServingReason::GatewayAPIMissing.as_str()
-        && matches!(reason(condition_type::READY).parse(), Ok(StageReason::VectorEmpty | StageReason::Deploying))
-}
-
 /// `hidden` has the Landscapes whose Stages the user may not read.
-fn table(overview: &Overview, hidden: &BTreeMap<String, String>) -> String {
+fn table(overview: &Overview, states: &BTreeMap<String, StageState>, hidden: &BTreeMap<String, String>) -> String {
     let mut rows = vec![HEADERS.map(str::to_owned).to_vec()];
-    rows.extend(overview.chains.iter().flat_map(|chain| rows_of(chain, hidden)));
+    rows.extend(overview.chains.iter().flat_map(|chain| rows_of(chain, states, hidden)));
     if overview.chains.iter().flat_map(|chain| &chain.stages).all(|stage| stage.serving.is_none()) {
         for row in &mut rows {
             row.remove(SERVING);
@@ -266,7 +217,11 @@ fn table(overview: &Overview, hidden: &BTreeMap<String, String>) -> String {
 }
 
 /// Returns a row for the template, and one for each config of each stage.
-fn rows_of(chain: &Chain, hidden: &BTreeMap<String, String>) -> Vec<Vec<String>> {
+fn rows_of(
+    chain: &Chain,
+    states: &BTreeMap<String, StageState>,
+    hidden: &BTreeMap<String, String>,
+) -> Vec<Vec<String>> {
     let usual = component(chain);
     let content = |found: bool, vector: Option<&str>| match vector {
         Some(vector) => version(vector, usual).to_owned(),
@@ -281,28 +236,20 @@ fn rows_of(chain: &Chain, hidden: &BTreeMap<String, String>) -> Vec<Vec<String>>
         ]);
     }
     for stage in &chain.stages {
+        let fault = states.get(&stage_name(stage)).and_then(|state| state.fault);
         let serving = stage.serving.as_ref().map_or_else(String::new, |serving| {
-            if let Some(ready) = unmet(serving, condition_type::READY)
-                && ready.reason == StageReason::RecordUnreadable.as_str()
-            {
-                return format!("<unknown> ({})", ready.reason);
-            }
             let answering: Vec<_> = serving.answering.iter().map(|vector| version(vector, usual)).collect();
             let versions =
                 if answering.is_empty() { content(true, serving.vector.as_deref()) } else { answering.join(" or ") };
             let is_changed = condition(&serving.conditions, CHANGED_BY_HAND).is_some();
             let versions = if is_changed { format!("{versions}, changed by hand") } else { versions };
-            let is_unknown =
-                |it: &Condition| it.status == "Unknown" && it.reason == ServingReason::BackendNotReady.as_str();
-            match fault(serving) {
-                Some(_) if unmet(serving, condition_type::SERVING).is_some_and(is_unknown) => {
-                    format!("{versions} (unknown)")
-                }
-                Some(reason) if reason != ServingReason::NeverActivated.as_str() => {
-                    format!("{versions} ({})", if serving.has_application { in_words(reason) } else { reason.into() })
-                }
-                Some(_) if !answering.is_empty() => format!("{versions} (first release, not verified)"),
-                _ => versions,
+            match fault {
+                Some("RecordUnreadable") => "<unknown> (RecordUnreadable)".into(),
+                Some("Unknown") => format!("{versions} (unknown)"),
+                Some("NeverActivated") if !answering.is_empty() => format!("{versions} (first release, not verified)"),
+                Some("NeverActivated") | None => versions,
+                Some(reason) if serving.has_application => format!("{versions} ({})", in_words(reason)),
+                Some(reason) => format!("{versions} ({reason})"),
             }
         });
         let version = if hidden.contains_key(&stage.landscape) {
@@ -367,12 +314,6 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, g
         && !has("SourceNotActive");
     let texts = if is_down { format!("is down in {} now, and {texts}", name(&flow.source)) } else { texts };
     texts + &waits.iter().find_map(command).unwrap_or_else(|| format!(" ({own})"))
-}
-
-/// Returns the reason for which a stage does not serve as it should.
-fn fault(serving: &ServingOverview) -> Option<&str> {
-    let failure = stage_reports(&serving.conditions).into_iter().find(|report| report.state == FactState::Failed);
-    unmet(serving, condition_type::SERVING).map(|unmet| unmet.reason.as_str()).or(failure.map(|failure| failure.reason))
 }
 
 /// Lists the versions on their way into a stage, newest first.
@@ -485,6 +426,7 @@ fn name(source: &SourceRef) -> String {
 #[cfg(test)]
 mod tests {
     use konfidence_sdk::landscape::{Landscapes, Settings};
+    use konfidence_sdk::project::Project;
     use konfidence_sdk::store::{MemoryStore, Namespace};
     use konfidence_types::{Landscape, Stage};
     use serde_json::json;
@@ -492,7 +434,7 @@ mod tests {
     use super::*;
 
     /// Returns the overview of a stage with these conditions, each as `status reason message`.
-    async fn overview(conditions: &[(&str, &str)]) -> Overview {
+    async fn overview(conditions: &[(&str, &str)]) -> project::Status {
         let conditions = conditions.iter().map(|(type_, text)| {
             let words: Vec<_> = text.splitn(3, ' ').collect();
             json!({"type": type_, "status": words[0], "reason": words[1], "message": words[2], "lastTransitionTime": TIME})
@@ -509,13 +451,16 @@ mod tests {
         store
             .insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": "menu:1"}, "status": status}))
             .expect("a stage");
-        Promotions::over(store).overview("bakery").await.expect("an overview")
+        Project::open(store, "bakery").status().await.expect("a status")
     }
 
     /// Returns the column SERVING and the notes of such a stage.
     async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
         let overview = overview(&[("Ready", ready), ("Serving", serving)]).await;
-        (rows_of(&overview.chains[0], &BTreeMap::new())[0][SERVING].clone(), notes(&overview.chains[0], &[]))
+        (
+            rows_of(&overview.chains[0], &overview.states, &BTreeMap::new())[0][SERVING].clone(),
+            notes(&overview.chains[0], &[]),
+        )
     }
 
     const TIME: &str = "2027-01-01T00:00:00Z";
@@ -526,22 +471,11 @@ mod tests {
         assert_eq!(column, "<unknown> (RecordUnreadable)");
     }
 
-    #[tokio::test]
-    async fn a_stalled_deployment_is_shown_without_the_gateway_api() {
-        let waiting = [("Ready", "False Deploying wait"), ("Serving", "False GatewayAPIMissing install it")];
-        let stalled = [waiting[0], waiting[1], ("Stalled", "True Deploying install Flux")];
-        for (conditions, expected) in [(&waiting[..], true), (&stalled[..], false)] {
-            let mut serving = overview(conditions).await.chains[0].stages[0].serving.clone().expect("conditions");
-            serving.vector = None;
-            assert_eq!(is_unused(&serving), expected);
-        }
-    }
-
     /// D66, L23
     #[tokio::test]
     async fn the_overview_has_the_step_of_a_release_and_the_contact() {
         let stage = [("SideBySide", "True Verifying web"), ("Connected", "True InContact eu was in contact")];
-        let chain = overview(&stage).await.chains.remove(0);
+        let chain = overview(&stage).await.overview.chains.remove(0);
         let steps = release_steps(&chain.stages[0].serving.as_ref().expect("conditions").conditions).expect("steps");
         assert!(steps.to_string().contains("2 start: done\n  3 verify: now"), "{steps}");
         assert_eq!(notes(&chain, &[]), ["eu/dev: eu was in contact"]);
@@ -560,7 +494,7 @@ mod tests {
         .await;
         assert_eq!(failed_returns(&overview), ["eu/dev: the automatic rollback has failed; resume Flux"]);
         assert_eq!(
-            rows_of(&overview.chains[0], &BTreeMap::new())[0][SERVING],
+            rows_of(&overview.chains[0], &overview.states, &BTreeMap::new())[0][SERVING],
             "2 or 1 (the automatic rollback has failed)"
         );
         assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: the automatic rollback is incomplete: db stays"]);
@@ -575,7 +509,10 @@ mod tests {
             ("Serving", "False NeverActivated not yet"),
         ])
         .await;
-        assert_eq!(rows_of(&overview.chains[0], &BTreeMap::new())[0][SERVING], "1 (first release, not verified)");
+        assert_eq!(
+            rows_of(&overview.chains[0], &overview.states, &BTreeMap::new())[0][SERVING],
+            "1 (first release, not verified)"
+        );
         assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: its pods start"]);
     }
 

@@ -17,9 +17,9 @@ use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::event::{EventSink, RecordedEvents};
 use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::promotion::{Promotions, is_version};
+use konfidence_sdk::project::{Project, ReleaseStore};
+use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::registry::vector::check_name;
-use konfidence_sdk::store::Key;
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::upgrade::Upgrades;
 use kube::Client;
@@ -62,7 +62,7 @@ pub(crate) struct Done<K> {
     pub(crate) object: K,
     /// Whether the action had been done before, so that nothing was written.
     pub(crate) repeated: bool,
-    /// What an approver has to know: that the source has rolled the vector back or is down with it, or that it replaces a hotfix.
+    /// What the user has to know, such as that an approval replaces a hotfix, or that a freeze does not stop a rollout.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
 }
@@ -96,9 +96,9 @@ impl Can {
 }
 
 impl Call {
-    /// Returns the operations of promotions over the cache alone. They cannot write.
-    pub(crate) fn cached_promotions(&self) -> Reconciler<Promotions> {
-        Promotions::over(Acting::dry(self.service.store.clone())).with_clock(self.service.clock.clone())
+    /// Returns the route's project over the cache alone. It cannot write.
+    pub(crate) fn cached_project(&self) -> Project<impl ReleaseStore + Clone + use<>> {
+        Project::open(Acting::dry(self.service.store.clone()), &self.project).with_clock(self.service.clock.clone())
     }
 
     /// Returns the operations of upgrades over the cache alone, also where they would read live. They cannot write.
@@ -147,7 +147,7 @@ impl Action {
         let Some(expected) = check_name(text).err().filter(|_| !is_version(text)) else { return Ok(None) };
         // The answer must not tell a user what a project has had that they may not read.
         let is_known = call.may_list::<VectorPromotion>(&self.project).await? && {
-            let resolved = call.promotions().resolve_vector(&Key::new(&*self.project, &*self.name), text).await;
+            let resolved = call.service.project(&self.project).resolve_vector(&self.name, text).await;
             resolved.is_ok_and(|resolved| resolved.is_known)
         };
         Ok((!is_known).then_some(expected))

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::{Fact, FactState};
+use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::promotion::{
     FlowState, Overrule, Phase, awaits_clearance, conditions_of, needs_approval, requires_approval,
 };
@@ -21,7 +22,7 @@ use super::text::{Marks, at, plural, quoted, sentence, since};
 use super::{Page, flow_dialogs, origins, policies, rollout};
 use crate::act::{Action, Can, Operation};
 use crate::problem::Answer;
-use crate::read::{Call, Flow, Standing};
+use crate::read::{Call, Flow};
 
 /// Maximum number of ended promotions on the page.
 const MAX_HISTORY: usize = 100;
@@ -130,7 +131,7 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
         FlowState::Failed => "The newest promotion has failed.".to_owned(),
         FlowState::Held => "The flow is held.".to_owned(),
         FlowState::Idle => "There is nothing to promote yet.".to_owned(),
-        FlowState::InSync if flow.standing >= Standing::Moving => {
+        FlowState::InSync if flow.stage_state.is_some_and(StageState::is_unsettled) => {
             format!("{} asks for the vector of {}.", end_name(&target), end_name(&source))
         }
         FlowState::InSync => format!("{} has the vector of {}.", end_name(&target), end_name(&source)),

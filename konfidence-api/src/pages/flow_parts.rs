@@ -2,6 +2,7 @@
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::policy::StageGates;
+use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig};
 use maud::{Markup, html};
@@ -11,7 +12,7 @@ use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED, WAITING, c
 use super::states::{latest, stage_state, template_state};
 use super::text::Marks;
 use crate::problem::Answer;
-use crate::read::{Area, Board, Call, Flow, Standing, shown_vector, standing};
+use crate::read::{Area, Board, Call, Flow};
 
 /// Maximum number of flows on the page of a Stage or a template.
 const MAX_FLOWS: usize = 50;
@@ -28,13 +29,13 @@ pub(super) const FILTERS: [(&str, &str, Look); 7] = [
 ];
 
 /// Returns the position in [`FILTERS`] of a flow by the worst of its own state and that of its Stages.
-pub(super) fn filter_of((state, needs_approval, standing): (FlowState, bool, Standing)) -> usize {
+pub(super) fn filter_of((state, needs_approval, stage): (FlowState, bool, Option<StageState>)) -> usize {
     match state {
-        _ if standing == Standing::Failed => 0,
+        _ if stage.is_some_and(StageState::has_failed) => 0,
         FlowState::NotReady | FlowState::Blocked | FlowState::Failed => 0,
         FlowState::Waiting if needs_approval => 1,
-        FlowState::InSync if standing == Standing::Moving => 2,
-        FlowState::InSync if standing == Standing::Edited => 4,
+        FlowState::InSync if stage.is_some_and(StageState::is_unsettled) => 2,
+        FlowState::InSync if stage.is_some_and(StageState::awaits_adoption) => 4,
         FlowState::InProgress | FlowState::Ready => 2,
         FlowState::Waiting => 3,
         FlowState::Held | FlowState::Suspended => 4,
@@ -44,7 +45,7 @@ pub(super) fn filter_of((state, needs_approval, standing): (FlowState, bool, Sta
 }
 
 pub(super) fn urgency(flow: &Flow) -> usize {
-    filter_of((flow.summary.state, flow.summary.waiting > 0, flow.standing))
+    filter_of((flow.summary.state, flow.summary.waiting > 0, flow.stage_state))
 }
 
 /// Returns the look and the word for the state of a flow.
@@ -52,8 +53,8 @@ pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
     let (_, name, look) = FILTERS[urgency(flow)];
     let word = match flow.summary.state {
         _ if failed_stage(flow).is_some_and(|end| end == flow.config.spec.source) => "Source failed",
-        _ if flow.standing == Standing::Failed => "Stage failed",
-        FlowState::InSync if flow.standing == Standing::Edited => "Hotfix in git",
+        _ if flow.has_failed_stage() => "Stage failed",
+        FlowState::InSync if flow.stage_state.is_some_and(StageState::awaits_adoption) => "Hotfix in git",
         FlowState::NotReady => "Not ready",
         FlowState::Ready => "Starting",
         FlowState::Waiting | FlowState::InProgress | FlowState::InSync => name,
@@ -65,7 +66,7 @@ pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
 /// Returns the vector and the state of the source or the target of a flow.
 pub(super) fn end_state<'a>(flow: &'a Flow, end: &SourceRef, now: Timestamp) -> (&'a str, Look, Markup) {
     let found = match (flow.stage(end), flow.snapshot.template.present().filter(|_| end.landscape.is_none())) {
-        (Some(stage), _) => Some((shown_vector(stage), stage_state(stage, now))),
+        (Some(stage), _) => Some((StageState::leading_vector(stage), stage_state(stage, now))),
         (_, Some(template)) => Some((latest(template), template_state(template))),
         _ => None,
     };
@@ -74,7 +75,7 @@ pub(super) fn end_state<'a>(flow: &'a Flow, end: &SourceRef, now: Timestamp) -> 
 
 /// Returns the target of a flow if that has failed, or else its source if that has.
 pub(super) fn failed_stage(flow: &Flow) -> Option<SourceRef> {
-    flow.ends().into_iter().rfind(|end| flow.stage(end).is_some_and(|stage| standing(stage).0 == Standing::Failed))
+    flow.ends().into_iter().rfind(|end| flow.stage(end).is_some_and(|stage| StageState::of(stage).has_failed()))
 }
 
 /// Returns the marks of a flow, which its page and its dialogs share.
@@ -96,7 +97,7 @@ pub(super) fn flow_table(name: &str, flows: &[&Flow]) -> Markup {
         tr data-key=(flow.name) {
             td { a href=(link(flow.project(), "flows", &flow.name)) { b { (flow.name) } } }
             @for end in &flow.ends() { td { a href=(end_link(flow.project(), end)) { (end_name(end)) } } }
-            td { (marks.vector(flow.stage(&flow.ends()[1]).map_or("", |stage| shown_vector(stage)))) }
+            td { (marks.vector(flow.stage(&flow.ends()[1]).map_or("", |stage| StageState::leading_vector(stage)))) }
             td { (look.badge(word)) }
         }
     } };

@@ -17,7 +17,7 @@ use super::links::{end_link, end_name};
 use super::parts::{ACTIVE, FAILED, Look, empty, heading, here, link, paged, tabs};
 use super::text::{Marks, plural, sentence, since};
 use crate::problem::Answer;
-use crate::read::{Board, Call, Flow, Set, Standing, encode};
+use crate::read::{Board, Call, Flow, Set, encode};
 
 /// Maximum number of nodes of a graph. A larger set is a table (W70).
 const MAX_NODES: usize = 60;
@@ -141,7 +141,7 @@ fn drawn(call: &Call, name: &str, flows: &[&Flow], wording: Option<&Wording>) ->
 
 fn edge_label(flow: &Flow) -> Markup {
     let (look, word) = match (flow.summary.state, state(flow)) {
-        (_, (look, word)) if flow.standing == Standing::Failed => (look, word.to_owned()),
+        (_, (look, word)) if flow.has_failed_stage() => (look, word.to_owned()),
         (FlowState::InSync, (look, _)) if look == ACTIVE => (ACTIVE, "Deploying".to_owned()),
         (FlowState::Waiting, (look, _)) if flow.summary.waiting > 0 => {
             (look, format!("{} waiting", flow.summary.waiting))

@@ -4,6 +4,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::project::versions::internal::LandscapeStage;
 use maud::{Markup, html};
 
@@ -14,7 +15,7 @@ use super::text::{Marks, plural, since};
 use super::{Page, differences, origins, reviews};
 use crate::inbox::{self, Decision};
 use crate::problem::Answer;
-use crate::read::{self, Call, Failure, Hit, Standing};
+use crate::read::{self, Call, Failure, Hit};
 
 /// Maximum number of failures that are listed.
 const MAX_FAILURES: usize = 50;
@@ -98,8 +99,8 @@ fn failed_source(decision: &Decision) -> Option<String> {
     let Decision::Promotion(flow, promotion) = decision else { return None };
     let [source, _] = flow.ends();
     let stage = flow.stage(&source).filter(|stage| stage.spec.vector == promotion.spec.vector)?;
-    let (standing, word) = read::standing(stage);
-    (standing == Standing::Failed).then(|| format!("{}: {word}", end_name(&source)))
+    let state = StageState::of(stage);
+    state.has_failed().then(|| format!("{}: {}", end_name(&source), state.summary))
 }
 
 fn review_page(project: &str, promotions: &str) -> String {

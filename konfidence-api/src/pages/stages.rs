@@ -4,8 +4,8 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::project::pushes::Wording;
-use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::project::versions::internal::is_read_only;
+use konfidence_sdk::project::versions::{StageState, Versions};
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use maud::{Markup, html};
@@ -42,7 +42,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
 }
 
 fn tile(call: &Call, landscape: &str, stage: &Stage, wording: Option<&Wording>) -> Markup {
-    let ((look, text), vector) = (stage_state(stage, call.now()), read::shown_vector(stage));
+    let ((look, text), vector) = (stage_state(stage, call.now()), StageState::leading_vector(stage));
     html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
         span.row { span.row.dim { (icon("stage")) } b { (ends(&stage.name_any())) } }
         @if wording.is_some_and(|wording| wording.subjects().contains_key(vector)) { (Marks::new([vector]).with(wording).vector(vector)) }
@@ -62,7 +62,7 @@ fn history_alone(call: &Call, history: &StageHistory) -> Page {
 fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
     let active = stage.active();
     let answering = stage.answering();
-    let is_edited = read::standing(stage).0 == read::Standing::Edited;
+    let is_edited = StageState::of(stage).awaits_adoption();
     let is_displaced = answering.iter().any(|vector| active.is_none_or(|active| active.vector != *vector));
     html! {
         @if is_displaced {
@@ -121,15 +121,15 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         .partition(|report| report.state == FactState::Failed);
     let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
     let mut said = headlines(&explanation);
-    let is_delivered = stage_look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
+    let is_delivered = StageState::of(&stage).is_deployed && !wanted.is_empty() || status.active.is_some();
     said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
-    let spared = status.active().filter(|_| read::is_served_after_failure(&stage));
+    let spared = status.active().filter(|_| StageState::is_served_after_failure(&stage));
     // The card of the rollout has the cause.
     let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
     said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
 
     // Its other conditions only repeat the hotfix.
-    if read::standing(&stage).0 == read::Standing::Edited {
+    if StageState::of(&stage).awaits_adoption() {
         said = std::mem::take(&mut reports);
     }
     let cluster = explanation.about("cluster").next();

@@ -1,30 +1,30 @@
 //! The states of Stages and templates in a few words, which several pages show.
 
 use konfidence_sdk::Timestamp;
-use konfidence_sdk::project::versions::Versions;
+use konfidence_sdk::project::versions::{StageState, State, Versions};
 use konfidence_sdk::types::delivery::ActiveVector;
 use konfidence_sdk::types::{Stage, VectorTemplate, condition, condition_type};
 use maud::{Markup, html};
 
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED};
 use super::text::{ends, since};
-use crate::read::{self, Standing};
 
 pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
-    match read::standing(stage) {
-        (Standing::Well, word) => (DONE, word),
-        (Standing::Empty, word) => (NOTE, word),
-        (Standing::Edited, word) => (BLOCKED, word),
-        (Standing::Moving, word) => (ACTIVE, word),
-        (Standing::Failed, word) => (FAILED, word),
-    }
+    let state = StageState::of(stage);
+    let look = match state.state {
+        _ if state.has_failed() => FAILED,
+        _ if state.awaits_adoption() => BLOCKED,
+        State::Running | State::Hotfix => DONE,
+        other => super::apps::look(other),
+    };
+    (look, state.summary)
 }
 
 /// Returns the state of a Stage in a few words.
 pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
     let (look, word) = stage_look(stage);
     let active = stage.active().filter(|_| look == DONE);
-    let shown = read::shown_vector(stage);
+    let shown = StageState::leading_vector(stage);
     let others: Vec<_> = stage.answering().into_iter().filter(|vector| *vector != shown).collect();
     let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", shown].contains(wanted) && !others.contains(wanted));
     let text = html! {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::Versions;
+use konfidence_sdk::project::versions::{StageState, Versions};
 use konfidence_sdk::promotion::{is_version, split_vector};
 use konfidence_sdk::registry::vector::{Component, Content};
 use konfidence_sdk::types::history::Release;
@@ -17,7 +17,7 @@ use super::links::{end_link, end_name};
 use super::parts::{ACTIVE, DONE, FAILED, NOTE, card, here, nothing, table, title};
 use super::text::{Marks, at, ends, reference, sentence};
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Call, PlacedStage, Standing, histories, serving_vector};
+use crate::read::{self, Call, PlacedStage, histories, serving_vector};
 
 /// Maximum number of places and of offered vectors.
 const MAX_LISTED: usize = 50;
@@ -119,7 +119,7 @@ fn place(
     let recorded = releases.iter().position(|release| release.vector == vector);
     let (look, word) = match recorded {
         _ if serving_vector(stage) == vector || stage.answering().contains(&vector) => (DONE, "Is here"),
-        _ if stage.spec.vector == vector && read::standing(stage).0 == Standing::Failed => (FAILED, "Has failed"),
+        _ if stage.spec.vector == vector && StageState::of(stage).has_failed() => (FAILED, "Has failed"),
         _ if stage.spec.vector == vector => (ACTIVE, "Is on its way"),
         Some(index) => super::timeline::outcome(releases, index),
         None if stage.status.iter().any(|status| status.vector_history.iter().any(|it| it == vector)) => {

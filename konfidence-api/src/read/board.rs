@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::Seen;
-use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::Place;
+use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::project::versions::internal::{is_futile, is_of_app, is_through_git};
 use konfidence_sdk::promotion::{
     FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
@@ -13,7 +14,6 @@ use konfidence_sdk::promotion::{
 use konfidence_sdk::store::{Key, ObjectStore, Query, StoreError};
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 
-use super::{Standing, standing};
 use crate::auth::Resource;
 use crate::digest::digest;
 use crate::lock::lock;
@@ -29,8 +29,8 @@ pub(crate) struct Flow {
     pub(crate) config: Arc<VectorPromotionConfig>,
     pub(crate) snapshot: Snapshot,
     pub(crate) summary: FlowSummary,
-    /// That of its target, unless its source has failed.
-    pub(crate) standing: Standing,
+    /// That of its target, unless its source has failed. `None`: the target does not resolve.
+    pub(crate) stage_state: Option<StageState>,
     /// Names of the candidates for which a gate lacks votes.
     lacking_votes: BTreeSet<String>,
 }
@@ -52,7 +52,7 @@ impl Flow {
         let mut lacking_votes = BTreeSet::new();
         if let Some(gated) =
             summary.candidates.iter().find(|it| awaits_clearance(it)).filter(|_| service.serves(super::Area::Policy))
-            && let Ok(gates) = Box::pin(service.policies().gates(&StageName::target_of(gated))).await
+            && let Ok(gates) = service.project(key.namespace()).gates(Place::from(&gated.spec.target)).await
         {
             let lacking = gates
                 .promotions
@@ -61,10 +61,15 @@ impl Flow {
             lacking_votes.extend(lacking.map(|promotion| promotion.name));
         }
         let mut flow =
-            Self { name: key.name().to_owned(), config, snapshot, summary, standing: Standing::Well, lacking_votes };
+            Self { name: key.name().to_owned(), config, snapshot, summary, stage_state: None, lacking_votes };
         flow.summary.waiting = flow.waiting().count();
-        let [source, target] = flow.ends().map(|end| flow.stage(&end).map_or(Standing::Well, |it| standing(it).0));
-        Ok(Some(Self { standing: if source == Standing::Failed { source } else { target }, ..flow }))
+        let [source, target] = flow.ends().map(|end| flow.stage(&end).map(|stage| StageState::of(stage)));
+        Ok(Some(Self { stage_state: source.filter(|source| source.has_failed()).or(target), ..flow }))
+    }
+
+    /// Returns whether its source or its target has failed.
+    pub(crate) fn has_failed_stage(&self) -> bool {
+        self.stage_state.is_some_and(StageState::has_failed)
     }
 
     pub(crate) fn project(&self) -> &str {
@@ -143,8 +148,8 @@ pub(crate) struct Board {
     pub(crate) flows: Vec<Arc<Flow>>,
     /// Ordered by name.
     pub(crate) sets: Arc<Vec<Set>>,
-    /// The number of flows by their state, whether they have a candidate that waits for approval, and their standing.
-    pub(crate) counts: BTreeMap<(FlowState, bool, Standing), usize>,
+    /// The number of flows by their state, whether they have a candidate that waits for approval, and their Stages' state.
+    pub(crate) counts: BTreeMap<(FlowState, bool, Option<StageState>), usize>,
     /// A message for each config that does not parse.
     pub(crate) unreadable: Vec<String>,
 }
@@ -251,7 +256,7 @@ impl Board {
         }
         self.counts.clear();
         for flow in &self.flows {
-            *self.counts.entry((flow.summary.state, flow.summary.waiting > 0, flow.standing)).or_default() += 1;
+            *self.counts.entry((flow.summary.state, flow.summary.waiting > 0, flow.stage_state)).or_default() += 1;
         }
         Ok(self)
     }

@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::kernel::{Fact, FactState, Reconciler};
-use konfidence_sdk::policy::StageName;
-use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::{Key, Object, ObjectStore, Query};
 use konfidence_sdk::types::catalogue;
 use konfidence_sdk::upgrade::Upgrades;
@@ -57,10 +55,6 @@ impl Call {
 
     pub(crate) fn key<K>(&self) -> Key<K> {
         Key::new(&*self.project, &*self.name)
-    }
-
-    pub(crate) fn stage_name(&self) -> StageName {
-        StageName::new(&self.project, &self.part, &self.name)
     }
 
     /// Refuses a request for an area that is switched off, or for a namespace that is not served.
@@ -124,10 +118,6 @@ impl Call {
             Ok(None) => note(format!("no domain of this API explains {key}")),
             Err(error) => note(format!("the explanation is not available: {error}")).reason(error.code()),
         }
-    }
-
-    pub(crate) fn promotions(&self) -> Reconciler<Promotions> {
-        Promotions::over(self.service.store.clone()).with_clock(self.service.clock.clone())
     }
 
     pub(crate) fn upgrades(&self) -> Reconciler<Upgrades> {

@@ -1,6 +1,7 @@
 //! What has failed and needs a person, in all projects (W74).
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::project::versions::internal::{LandscapeStage, is_of_app, is_through_git, summary};
 use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::delivery::ReturnReason;
@@ -45,7 +46,7 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));
             if is_through_git(&failed.stage) {
                 let note = summary(project, &LandscapeStage::new(landscape, failed.stage.clone()));
-                let is_edited = super::standing(&failed.stage).0 == super::Standing::Edited;
+                let is_edited = StageState::of(&failed.stage).awaits_adoption();
                 let (noun, page) =
                     if is_of_app(&failed.stage) { ("App", format!("apps/{}", encode(&name))) } else { ("Stage", page) };
                 add(if is_edited { Failure::HOTFIX } else { noun }, note.subject(), &note.text, page);

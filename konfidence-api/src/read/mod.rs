@@ -36,8 +36,7 @@ pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search, search_so_far};
 pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{
-    PlacedStage, Standing, gates, git_stages, has_only_apps, is_served_after_failure, serving_vector, shown_vector,
-    stage, stage_count, stage_title, stages, standing,
+    PlacedStage, gates, git_stages, has_only_apps, serving_vector, stage, stage_count, stage_title, stages,
 };
 use crate::auth::Resource;
 use crate::digest::digest;

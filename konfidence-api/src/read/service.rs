@@ -7,8 +7,7 @@ use konfidence_controllers::domains::{Context, Entry, Flags, Parts};
 use konfidence_kube::health::Health;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::policy::Policies;
+use konfidence_sdk::project::Project;
 use konfidence_sdk::upgrade::UpgradeSettings;
 use kube::Client;
 use tokio_util::sync::CancellationToken;
@@ -111,8 +110,9 @@ impl Service {
         service
     }
 
-    pub(crate) fn policies(&self) -> Reconciler<Policies> {
-        Policies::over(self.store.clone()).with_clock(self.clock.clone())
+    /// Returns a project over the shared cache. The caller checks what its user may see of the results.
+    pub(crate) fn project(&self, name: &str) -> Project<KubeStore> {
+        Project::open(self.store.clone(), name).with_clock(self.clock.clone())
     }
 
     pub(crate) fn serves(&self, area: Area) -> bool {

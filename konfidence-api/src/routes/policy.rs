@@ -1,6 +1,7 @@
 //! The routes of policies, gates and rollouts.
 
 use konfidence_sdk::policy::CheckReport;
+use konfidence_sdk::project::Place;
 use konfidence_sdk::types::pipeline::Environment;
 use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage};
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use super::Route;
 use super::shapes::{Nothing, list};
 use crate::act::{Operation, StageOperation};
-use crate::problem::{Answer, Problem};
+use crate::problem::Answer;
 use crate::read::{self, Call};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -40,7 +41,8 @@ pub(super) fn routes() -> Vec<Route> {
             },
         ),
         Route::post::<GateRecord, _>("Reports a result for a gate or a check", |landscape, body: Reporting| {
-            StageOperation::Report(body.into()).within(landscape)
+            let Reporting { name, vector, passed, comment } = body;
+            StageOperation::Report { name, vector, passed, comment }.within(landscape)
         }),
         Route::post::<GateRecord, _>("Reports a result for a check of an Order", |_, body: Reporting| {
             Operation::ReportOrder(body.into())
@@ -78,7 +80,8 @@ pub(super) fn of_environments() -> Vec<Route> {
 async fn gates(call: Call) -> Answer<Value> {
     call.require_list::<StagePolicy>(&call.project).await?;
     read::stage(&call).await?;
-    Ok(json!(call.service.policies().gates(&call.stage_name()).await.map_err(|refusal| Problem::of(&refusal))?))
+    let place = konfidence_sdk::project::Place { landscape: &call.part, name: &call.name };
+    Ok(json!(call.service.project(&call.project).gates(place).await?))
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

@@ -109,7 +109,7 @@ fn a_mistaken_name_gets_a_hint() {
     dev.konfidence(&["approve", "dev-to-test"]).fails(4, &["is a config", "dev-to-test-1"]);
     dev.konfidence(&["reject", "test-to-prod", "-m", "why"]).fails(4, &["is a config", "none of its promotions"]);
     dev.konfidence(&["retry", "dev-to-test"]).fails(4, &["is a config", "get promotions --config dev-to-test"]);
-    for (namespace, hint) in [("bakeri", "does not exist"), ("default", "has no templates")] {
+    for (namespace, hint) in [("bakeri", "does not exist"), ("default", "has no template")] {
         let ended = run(konfidence().args(["status", "-n", namespace, "--server", &dev.url]));
         assert!(ended.code == Some(0) && ended.stderr.contains(hint), "{}", ended.stderr);
     }

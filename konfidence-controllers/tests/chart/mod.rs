@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]
 
 mod assembly;
+mod bots;
 pub(crate) mod cluster;
 mod install;
 mod kustomize;

@@ -14,5 +14,6 @@ mod operations;
 mod rollouts;
 mod search;
 mod sources;
+mod states;
 mod watches;
 mod world;

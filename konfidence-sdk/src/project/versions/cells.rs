@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use konfidence_sdk_core::internal::marks::holds::Hold;
+use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_STARTED;
 use konfidence_sdk_core::internal::marks::{Abort, Marked, Recall, is_active};
 use konfidence_sdk_core::internal::versions::{Versions, abbreviated, committed_changes, tag};
@@ -16,8 +17,6 @@ use kube::ResourceExt;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::LandscapeStage;
-
 /// The version of a Stage that has not read git.
 pub(super) const UNREAD: &str = "?";
 
@@ -29,6 +28,8 @@ pub(super) const UNREAD: &str = "?";
 pub enum State {
     /// Konfidence has seen the version running in this stage, and has seen no failure since.
     Running,
+    /// The Stage has not been given a version yet.
+    Empty,
     /// The version is running, but someone committed it directly to this stage instead of promoting it.
     Hotfix,
     /// The version cannot be promoted to this stage until it has run in the source stage.
@@ -58,6 +59,7 @@ impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Running => "running",
+            Self::Empty => "empty",
             Self::Hotfix => "hotfix",
             Self::WaitsForSource => "waits for the stage before",
             Self::Deploying => "deploying",
@@ -145,9 +147,13 @@ pub(super) fn edit(stage: &Stage) -> Option<&Condition> {
     reported(stage, CHANGED_BY_HAND).filter(|edit| edit.reason == ChangedInGit.as_str())
 }
 
+/// Returns the most urgent state among the cells of a Stage.
+pub(super) fn worst(cells: &BTreeMap<String, Cell>) -> State {
+    cells.values().map(Cell::urgency).max().unwrap_or(State::Running)
+}
+
 /// Returns the cells of a Stage by component, without the candidates that wait.
-pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
-    let LandscapeStage { stage, ledger, .. } = landscape_stage;
+pub(super) fn of(stage: &Stage, ledger: &Ledger) -> BTreeMap<String, Cell> {
     let cell =
         |version: &str, state| Cell { stage_name: stage.name_any(), version: version.into(), state, next: Vec::new() };
     let Some((present, entry)) = ledger.present().zip(ledger.entries.first()) else {
@@ -158,7 +164,7 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
     let active = stage.active().map(|active| &active.vector);
     let failing_before = active.and_then(|active| ledger.entry(active)?.failing.as_ref());
     let active = active.and_then(|active| ledger.versions(active));
-    let state = state_in_git(landscape_stage, &entry.vector, entry.failing.is_some());
+    let state = state_in_git(stage, &entry.vector, entry.failing.is_some());
     let arriving = active.map(|active| committed_changes(&active, &present)).unwrap_or_default();
     let wanted = ledger.versions(&stage.spec.vector).filter(|_| !is_active(stage) && stage.spec.vector != entry.vector);
     let wanted = wanted.map(|wanted| committed_changes(&present, &wanted)).unwrap_or_default();
@@ -186,15 +192,14 @@ pub(super) fn of(landscape_stage: &LandscapeStage) -> BTreeMap<String, Cell> {
             cell.state = State::Hotfix;
         }
         let next = wanted.iter().find(|change| change.component == name).and_then(|change| change.to.clone());
-        cell.next.extend(next.map(|version| uncommitted(landscape_stage, version)));
+        cell.next.extend(next.map(|version| uncommitted(stage, ledger, version)));
         (name.to_owned(), cell)
     });
     cells.collect()
 }
 
 /// Returns the state of the `vector` that git has.
-fn state_in_git(landscape_stage: &LandscapeStage, vector: &str, is_failing: bool) -> State {
-    let stage = &*landscape_stage.stage;
+fn state_in_git(stage: &Stage, vector: &str, is_failing: bool) -> State {
     let Some(ready) = reported(stage, READY).filter(|ready| ready.status != "Unknown") else { return State::Unknown };
     let is_wanted = stage.spec.vector == vector;
     let has_run = stage.active().is_some_and(|active| active.vector == vector);
@@ -213,18 +218,16 @@ fn state_in_git(landscape_stage: &LandscapeStage, vector: &str, is_failing: bool
 }
 
 /// Returns a `version` that the Stage asks for, and that git does not have.
-fn uncommitted(landscape_stage: &LandscapeStage, version: String) -> Next {
-    let stage = &*landscape_stage.stage;
+fn uncommitted(stage: &Stage, ledger: &Ledger, version: String) -> Next {
     let request = reported(stage, COMMIT).filter(|commit| commit.reason == WaitingForMerge.as_str());
     let is_rollback = stage.has(&ROLLBACK_STARTED);
     // Git has had the target of a rollback before, which does not mean that this attempt has failed there.
-    let has_failed =
-        |vector: &str| landscape_stage.ledger.entry(vector).is_some_and(|it| !is_rollback || it.failing.is_some());
+    let has_failed = |vector: &str| ledger.entry(vector).is_some_and(|it| !is_rollback || it.failing.is_some());
     let progress = match Abort::of(stage, &stage.spec.vector) {
         Some(abort) if abort.by.is_empty() && has_failed(&abort.vector) => State::Failed,
         Some(_) => State::Aborted,
-        None if Hold::of(stage).is_some() || landscape_stage.ledger.awaits_rollback => State::Held,
-        None if landscape_stage.ledger.awaits_source => State::WaitsForSource,
+        None if Hold::of(stage).is_some() || ledger.awaits_rollback => State::Held,
+        None if ledger.awaits_source => State::WaitsForSource,
         None if request.is_some() => State::WaitsForMerge,
         None if reported(stage, STALLED).is_some() => State::Held,
         None => State::Deploying,

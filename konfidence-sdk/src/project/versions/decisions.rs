@@ -43,11 +43,14 @@ pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &S
         })
 }
 
+pub(super) fn lacks_votes(gates: &[GateState]) -> bool {
+    gates.iter().any(|gate| gate.votes.is_some() && !gate.passes())
+}
+
 /// Returns what a promotion with these gates waits for.
 pub(super) fn state(promotion: &PromotionOverview, gates: &[GateState]) -> State {
-    let lacks_votes = gates.iter().any(|gate| gate.votes.is_some() && !gate.passes());
     let has = |reason| promotion.waits.iter().any(|wait| wait.reason == reason);
-    if has("Approval") || lacks_votes {
+    if has("Approval") || lacks_votes(gates) {
         State::WaitsForApproval
     } else if has("SourceNotActive") {
         State::WaitsForSource

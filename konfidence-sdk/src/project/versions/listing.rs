@@ -19,7 +19,7 @@ type Copies = HashMap<(TypeId, String), Box<dyn Any + Send>>;
 /// The wrapper lists each resource kind once in each namespace, and answers later reads from that list. All writes
 /// fail.
 #[derive(Clone)]
-pub struct Listing {
+pub(super) struct Listing {
     store: Arc<dyn ReleaseStore>,
     copies: Arc<Mutex<Copies>>,
 }
@@ -56,7 +56,7 @@ impl<K: Object> Objects<K> {
 
 impl Listing {
     /// Wraps `store`, starting with an empty cache.
-    pub fn over(store: impl ReleaseStore + 'static) -> Self {
+    pub(super) fn over(store: impl ReleaseStore + 'static) -> Self {
         Self { store: Arc::new(store), copies: Arc::default() }
     }
 

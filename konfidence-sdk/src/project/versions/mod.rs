@@ -5,9 +5,13 @@
 //! [`Project::approve_version`] approves one of these candidates. [`Project::review_stage`] and
 //! [`Project::approve_stage`] do the same for all apps of a stage. [`Versions`] compares the component versions of any
 //! two vectors.
+//!
+//! In every kind of project, [`StageState`] says how one Stage is doing, and [`Project::changes`] reports what happens to
+//! the versions.
 
 mod candidates;
 mod cells;
+mod changes;
 mod code;
 mod decisions;
 mod listing;
@@ -15,8 +19,11 @@ mod notes;
 mod rollbacks;
 mod spread;
 mod stage_review;
+mod stage_state;
 mod table;
 mod whole_stage;
+
+use std::sync::Arc;
 
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk_core::internal::marks::Abort;
@@ -28,15 +35,18 @@ use konfidence_types::{Stage, VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
 
 pub use self::cells::{Cell, Next, State};
+pub use self::changes::{ChangeKind, StageChange};
 pub use self::notes::Note;
 pub use self::stage_review::{LeftOut, StageReview};
+pub use self::stage_state::StageState;
 pub use self::table::{Row, VersionTable};
 pub use self::whole_stage::{AppApproval, StageApproval};
 use super::entry::Entry;
-use super::{Project, ProjectError, ReleaseStore};
+use super::{Place, Project, ProjectError, ReleaseStore};
 pub use crate::git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
 use crate::git::project::internal::{LandscapeStage, review};
-use crate::promotion::Phase;
+use crate::policy::StageGates;
+use crate::promotion::{Overview, Phase};
 use crate::store::{Key, Query, StoreError};
 
 /// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
@@ -46,22 +56,10 @@ pub mod internal {
 
     pub use super::candidates::{reviews_of, with_version};
     pub use super::decisions::is_futile;
-    pub use super::listing::Listing;
     pub use super::notes::summary;
     pub use super::rollbacks::{RollbackState, way_on};
-    pub use super::table::{hide_settled_apps, table};
+    pub use super::table::hide_settled_apps;
     pub use crate::git::project::internal::{LandscapeStage, review};
-
-    /// Searches the git history recorded on an app's Stage, and returns the vectors in which some component has
-    /// `version`.
-    pub fn vectors_with(stage: &konfidence_types::Stage, version: &str) -> Vec<String> {
-        let has_version = |vector: &String| {
-            super::Versions::in_name(vector)
-                .is_some_and(|all| all.iter().any(|(_, own)| own == version || tag(own) == version))
-        };
-        let entries = konfidence_sdk_core::internal::marks::apps::InGit::of(stage).vectors;
-        entries.into_iter().map(|entry| entry.vector).filter(has_version).collect()
-    }
 
     /// Returns whether `stage` tracks a single app of a project that lists `apps`. Such a Stage is named after its app.
     pub fn is_of_app(stage: &konfidence_types::Stage) -> bool {
@@ -95,26 +93,43 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Ok(Box::pin(self.listing_entry().versions()).await?)
     }
 
-    /// Returns a review of each unfinished promotion of `app` to the Landscape `stage`, newest first.
-    ///
-    /// A rollback is listed first, and candidates that have failed in their source stage are listed last. In a project that lists `components` instead
-    /// of `apps`, pass a component's name as `app` to get the promotions that change this component.
+    /// Returns the table of [`versions`](Self::versions) for a server whose store shows more than its user may see. The
+    /// arguments are the objects that this user may read.
     ///
     /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if the project has no Landscape named `stage`, and [`ProjectError::Store`] if
-    /// a read fails.
-    pub async fn candidates(&self, app: &str, stage: &str) -> Result<Vec<Review>, ProjectError> {
-        Box::pin(self.entry(false).reviews(app, stage, |promotion, _| !Phase::of_promotion(promotion).is_terminal()))
+    /// [`ProjectError::Store`] if a read fails.
+    #[doc(hidden)]
+    pub async fn versions_among(
+        &self,
+        stages: &[LandscapeStage],
+        promotions: &[Arc<VectorPromotion>],
+        gates: &[StageGates],
+        templates: &[Arc<VectorTemplate>],
+    ) -> Result<VersionTable, ProjectError> {
+        let overview = Box::pin(self.entry(false).promotions().overview(&self.name)).await?;
+        Ok(table::table(&overview, stages, promotions, gates, templates, self.ports.clock.now()))
+    }
+
+    /// Returns a review of each unfinished promotion of the app at `place`, newest first.
+    ///
+    /// A rollback is listed first, and candidates that have failed in their source stage are listed last. In a project that lists `components` instead
+    /// of `apps`, pass a component's name as the place's `name` to get the promotions that change this component.
+    ///
+    /// # Errors
+    /// [`ProjectError::UnknownLandscape`] or [`ProjectError::UnknownApp`] if the project has no such place, and
+    /// [`ProjectError::Store`] if a read fails.
+    pub async fn candidates(&self, place: Place<'_>) -> Result<Vec<Review>, ProjectError> {
+        Box::pin(self.entry(false).reviews(place, |promotion, _| !Phase::of_promotion(promotion).is_terminal()))
             .await
     }
 
-    /// Returns the review of the promotion of `app` to `stage` that has started but is not in the stage's branch yet,
+    /// Returns the review of the promotion to `place` that has started but is not in the stage's branch yet,
     /// for example because its pull request is still open.
     ///
     /// # Errors
     /// Fails in the same cases as [`candidates`](Self::candidates).
     #[doc(hidden)]
-    pub async fn uncommitted(&self, app: &str, stage: &str) -> Result<Option<Review>, ProjectError> {
+    pub async fn uncommitted(&self, place: Place<'_>) -> Result<Option<Review>, ProjectError> {
         let is_uncommitted = |promotion: &VectorPromotion, target: &LandscapeStage| {
             let vector = &promotion.spec.vector;
             promoted_by(&*target.stage) == Key::of(promotion).to_string()
@@ -122,50 +137,62 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
                 && target.ledger.entries.first().is_some_and(|entry| entry.vector != *vector)
                 && Abort::of(&*target.stage, vector).is_none()
         };
-        Ok(Box::pin(self.entry(false).reviews(app, stage, is_uncommitted)).await?.pop())
+        Ok(Box::pin(self.entry(false).reviews(place, is_uncommitted)).await?.pop())
     }
 }
 
 impl Entry<'_> {
     async fn versions(&self) -> Result<Option<VersionTable>, StoreError> {
-        let stages = self.policies().stages(self.project).await?;
-        let stages: Vec<_> =
-            stages.into_iter().map(|(name, stage)| LandscapeStage::new(&name.landscape, stage)).collect();
-        let has_apps = stages.iter().any(|landscape_stage| landscape_stage.app().is_some());
-        if stages.is_empty()
-            || !(has_apps || stages.iter().all(|landscape_stage| internal::is_through_git(&landscape_stage.stage)))
-        {
+        let stages = self.landscape_stages().await?;
+        if !has_table(&stages) {
             return Ok(None);
         }
         let overview = self.promotions().overview(self.project).await?;
-        let gates = unless_forbidden(self.policies().overview(self.project).await)?;
+        self.table(&stages, &overview, &self.all_gates().await?).await
+    }
+
+    /// Returns the Stages that the user may read.
+    pub(super) async fn landscape_stages(&self) -> Result<Vec<LandscapeStage>, StoreError> {
+        let stages = self.policies().stages(self.project).await?;
+        Ok(stages.into_iter().map(|(name, stage)| LandscapeStage::new(&name.landscape, stage)).collect())
+    }
+
+    /// Returns the table of `stages`, unless they are not released through git.
+    pub(super) async fn table(
+        &self,
+        stages: &[LandscapeStage],
+        overview: &Overview,
+        gates: &[StageGates],
+    ) -> Result<Option<VersionTable>, StoreError> {
+        if !has_table(stages) {
+            return Ok(None);
+        }
         let promotions = unless_forbidden(self.store.list(&Query::<VectorPromotion>::within(self.project)).await)?;
         let templates = unless_forbidden(self.store.list(&Query::<VectorTemplate>::within(self.project)).await)?;
-        Ok(Some(table::table(
-            &overview,
-            &stages,
-            &promotions.items,
-            &gates,
-            &templates.items,
-            self.promotions().clock().now(),
-        )))
+        let now = self.promotions().clock().now();
+        Ok(Some(table::table(overview, stages, &promotions.items, gates, &templates.items, now)))
     }
 
     async fn reviews(
         self,
-        app: &str,
-        landscape: &str,
+        place: Place<'_>,
         is_wanted: fn(&VectorPromotion, &LandscapeStage) -> bool,
     ) -> Result<Vec<Review>, ProjectError> {
+        let Place { landscape, name: app } = place;
         let stages = self.stages_around(app, landscape).await?;
         let (target, others): (Vec<_>, Vec<_>) =
             stages.iter().partition(|landscape_stage| landscape_stage.landscape == landscape);
-        let Some(target) = target.first() else { return Ok(Vec::new()) };
+        let unknown = || ProjectError::UnknownApp { app: app.into(), stage: landscape.into() };
+        let target = target.first().ok_or_else(unknown)?;
         let name = target.stage.name_any();
         let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
         let mut waiting = self.store.list(&query).await?.items;
         waiting.retain(|promotion| is_wanted(promotion, target));
-        Ok(candidates::reviews_of(app, waiting, target, &others, self.promotions().clock().now()))
+        let reviews = candidates::reviews_of(app, waiting, target, &others, self.promotions().clock().now());
+        if reviews.is_empty() && name != app && !candidates::has_component(&stages, app) {
+            return Err(unknown());
+        }
+        Ok(reviews)
     }
 
     /// Returns the version of `promotion` with the code of its review.
@@ -208,6 +235,12 @@ impl Entry<'_> {
             .map(|stage| LandscapeStage::new(landscape, stage))
             .filter(|only| all.is_empty() && only.app().is_none()))
     }
+}
+
+/// Returns whether a project with these Stages is released through git.
+fn has_table(stages: &[LandscapeStage]) -> bool {
+    let has_apps = stages.iter().any(|landscape_stage| landscape_stage.app().is_some());
+    has_apps || (!stages.is_empty() && stages.iter().all(|placed| internal::is_through_git(&placed.stage)))
 }
 
 fn unless_forbidden<T: Default>(read: Result<T, StoreError>) -> Result<T, StoreError> {

@@ -110,8 +110,8 @@ pub fn summary(project: &str, landscape_stage: &LandscapeStage) -> Note {
 
 /// Returns the worst state in a Stage, and its app or else the components that have this state.
 pub(super) fn affected(landscape_stage: &LandscapeStage) -> (State, Vec<String>) {
-    let mut cells = cells::of(landscape_stage);
-    let worst = cells.values().map(cells::Cell::urgency).max().unwrap_or(State::Running);
+    let mut cells = cells::of(&landscape_stage.stage, &landscape_stage.ledger);
+    let worst = cells::worst(&cells);
     cells.retain(|_, cell| cell.urgency() == worst && worst != State::Running);
     (worst, landscape_stage.app().map_or_else(|| cells.into_keys().collect(), |app| vec![app.into()]))
 }

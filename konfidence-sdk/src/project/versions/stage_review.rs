@@ -62,7 +62,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     }
 
     /// Returns an entry that reads each kind once, and cannot write.
-    pub(super) fn listing_entry(&self) -> Entry<'_> {
+    pub(in crate::project) fn listing_entry(&self) -> Entry<'_> {
         let mut entry = self.entry(false);
         entry.store = Arc::new(Listing::over(self.store.clone()));
         entry

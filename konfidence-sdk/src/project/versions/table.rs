@@ -40,6 +40,10 @@ pub struct VersionTable {
     /// The reviews that need a user's decision: each rollback that is waiting for approval, and then the newest
     /// candidate of each flow, if that candidate is waiting for approval.
     pub decisions: Vec<Review>,
+    /// The gates of each waiting promotion in this table that has any, by the promotion's name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Vec<serde_json::Value>>")]
+    pub gates: BTreeMap<String, Vec<GateState>>,
 }
 
 /// A row of the version table: one component's versions in all stages.
@@ -104,7 +108,7 @@ struct Builder<'a> {
 
 /// Builds the version table from objects that the caller has already read. `stages` are the project's Stages that the
 /// user has permission to read.
-pub fn table(
+pub(super) fn table(
     overview: &Overview,
     stages: &[LandscapeStage],
     promotions: &[Arc<VectorPromotion>],
@@ -219,7 +223,7 @@ impl Builder<'_> {
         let name = landscape_stage.stage.name_any();
         let key = (&*landscape_stage.landscape, &*name);
         let gates = self.gates.get(&key).copied();
-        let mut cells = cells::of(landscape_stage);
+        let mut cells = cells::of(&landscape_stage.stage, &landscape_stage.ledger);
         let (state, apps) = notes::affected(landscape_stage);
         let mut texts = notes::of_conditions(landscape_stage, state);
         let in_git = InGit::of(&*landscape_stage.stage);
@@ -282,6 +286,9 @@ impl Builder<'_> {
         let app = std::slice::from_ref(&review.app);
         let notes = waits.chain(closed).map(|text| Note::new(self.project, landscape_stage, app, state, &text));
         self.table.notes.extend(notes);
+        if !gates.is_empty() {
+            self.table.gates.insert(review.promotion.clone(), gates.to_vec());
+        }
         self.table.decisions.extend((state == State::WaitsForApproval).then_some(review));
     }
 }

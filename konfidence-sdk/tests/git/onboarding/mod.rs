@@ -2,6 +2,7 @@
 
 mod configuration;
 mod evidence;
+mod following;
 mod gates;
 mod recovery;
 mod released;
@@ -9,7 +10,7 @@ mod safety;
 mod world;
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk::project::{ProjectError, Request, SetupHost, SetupRequest};
+use konfidence_sdk::project::{Place, ProjectError, Request, SetupHost, SetupRequest};
 use konfidence_sdk::store::Namespace;
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use konfidence_sdk::types::policy::StagePolicy;
@@ -52,7 +53,7 @@ fn v59_a_new_app_joins_behind_the_gates_without_a_commit() {
         team.wait();
         for approver in ["anna", "ben"] {
             assert_eq!(team.head(), head);
-            let waiting = ready(team.project.candidates("pay", "prod")).unwrap();
+            let waiting = ready(team.project.candidates(Place { landscape: "prod", name: "pay" })).unwrap();
             ready(team.project.approve(&waiting[0].promotion, &Request::by(approver))).unwrap();
             team.wait();
         }
@@ -160,7 +161,7 @@ fn v56_a_stage_of_another_updater_is_only_shown() {
         );
         let request = Request::by("anna");
         assert!(matches!(
-            ready(team.project.roll_back("prod", "cart", None, &request)),
+            ready(team.project.roll_back(Place { landscape: "prod", name: "cart" }, None, &request)),
             Err(ProjectError::ReadOnly { .. })
         ));
         let promoted = ready(team.project.promote("cart-to-prod", "git//versions:cart=v3", &request));

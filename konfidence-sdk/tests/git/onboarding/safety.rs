@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::project::{ProjectError, Request, SetupHost};
+use konfidence_sdk::project::{Place, ProjectError, Request, SetupHost};
 use serde_json::{Value, json};
 
 use super::has;
@@ -88,12 +88,12 @@ impl Team {
         self.sync();
     }
 
-    fn run_well(&self) {
+    pub(super) fn run_well(&self) {
         self.run(|_, _| vec![Pod::Runs], |_, _, _| Vec::new());
     }
 
     /// Releases v2 of cart, and returns as soon as it is active in prod.
-    fn release(&self) {
+    pub(super) fn release(&self) {
         self.commit("cart/dev", "tag: v2");
         assert!((0..12).any(|_| {
             self.pass(30);
@@ -102,7 +102,7 @@ impl Team {
     }
 
     /// Lets the pods of v2 in prod do this from now on.
-    fn in_prod(&self, pods: Vec<Pod>, more: impl Fn(&str, &str, i64) -> Vec<Value> + 'static) {
+    pub(super) fn in_prod(&self, pods: Vec<Pod>, more: impl Fn(&str, &str, i64) -> Vec<Value> + 'static) {
         self.run(
             move |folder, tag| {
                 if (folder, tag) == ("cart/prod", "v2") { pods.clone() } else { vec![Pod::Runs; pods.len()] }
@@ -135,7 +135,7 @@ fn v96_an_early_approval_waits_unless_its_comment_names_the_version() {
             team.set_up("", |_| ());
             team.commit("cart/dev", "tag: v2");
             team.pass(30);
-            ready(team.project.approve_version("cart", "prod", "v2", &Request::by("anna").comment(comment))).unwrap();
+            ready(team.project.approve_version(Place { landscape: "prod", name: "cart" }, "v2", &Request::by("anna").comment(comment))).unwrap();
             team.pass(30);
             assert_eq!(team.values("cart/prod") == "tag: v2", is_at_once, "{comment}");
             team.pass(120);
@@ -249,7 +249,7 @@ fn v97_v98_a_revert_passes_a_freeze_and_a_retry_clears_the_failure() {
         let promote =
             || ready(team.project.promote("cart-to-prod", "git//versions:cart=v2", &Request::by("anna").dry_run(true)));
         has(&promote().unwrap_err().to_string(), "cart v2 has failed in prod");
-        ready(team.project.retry_stage("prod", "cart", &Request::by("anna"))).unwrap();
+        ready(team.project.retry_stage(Place { landscape: "prod", name: "cart" }, &Request::by("anna"))).unwrap();
         team.pass(90);
         assert_eq!(team.values("cart/prod"), "tag: v2", "{}", team.status());
         let has_failure =
@@ -286,7 +286,7 @@ fn v101_v103_a_new_major_version_of_a_database_needs_a_person_with_its_code() {
         team.pass(300);
         assert_eq!(team.values("postgres/prod"), "tag: 16.4.0");
         has(&team.status(), "17.2.0 waits for approval");
-        let review = ready(team.project.candidates("postgres", "prod")).unwrap().remove(0);
+        let review = ready(team.project.candidates(Place { landscape: "prod", name: "postgres" })).unwrap().remove(0);
         let by_name = ready(team.project.approve(&review.promotion, &Request::by("anna"))).unwrap_err();
         let by_hand =
             ready(team.project.promote("postgres-to-prod", &review.vector, &Request::by("anna"))).unwrap_err();
@@ -296,7 +296,7 @@ fn v101_v103_a_new_major_version_of_a_database_needs_a_person_with_its_code() {
                 "{refusal}"
             );
         }
-        ready(team.project.approve_version("postgres", "prod", &review.version, &Request::by("anna"))).unwrap();
+        ready(team.project.approve_version(Place { landscape: "prod", name: "postgres" }, &review.version, &Request::by("anna"))).unwrap();
         team.pass(60);
         assert_eq!(team.values("postgres/prod"), "tag: 17.2.0");
     });
@@ -308,7 +308,7 @@ fn v103_the_name_of_a_promotion_is_no_consent_to_lose_a_hotfix() {
         team.set_up("", |_| ());
         team.change("cart/prod", "tag: v1.1");
         team.change("cart/dev", "tag: v2");
-        let review = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+        let review = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
         has(
             &ready(team.project.approve(&review.promotion, &Request::by("anna"))).unwrap_err().to_string(),
             "hotfix cart v1.1",
@@ -330,9 +330,9 @@ fn v101_a_dropped_claim_holds_its_version_and_the_later_ones_until_prod_has_pass
             team.pass(300);
             assert_eq!(team.values("cart/prod"), "tag: v1");
         }
-        let review = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+        let review = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
         has(&review.warnings.join("\n"), "with cart v2, dev has dropped PersistentVolumeClaim dev/data");
-        ready(team.project.approve_version("cart", "prod", &review.version, &Request::by("anna"))).unwrap();
+        ready(team.project.approve_version(Place { landscape: "prod", name: "cart" }, &review.version, &Request::by("anna"))).unwrap();
         team.pass(60);
         team.commit("cart/dev", "tag: v4");
         team.pass(300);
