@@ -83,7 +83,8 @@ where
     /// failed, or was rolled back.
     ///
     /// The stream begins with the versions that are waiting already. It reports a promotion once, and only if that still
-    /// waits when the stream is read. Stages that the user may not read are left out.
+    /// waits when the stream is read. Of a Stage that the user may not read, it reports only what waits for an
+    /// approval.
     ///
     /// The stream never ends. After an error, pause for a moment and read on: the stream then reconnects, and reports
     /// how each Stage differs from before.
@@ -243,9 +244,8 @@ where
             }
             if decisions::lacks_votes(gates) { State::WaitsForApproval } else { State::WaitsForGates }
         };
-        let Some(outcomes) = self.stages.get(&(place.landscape.to_owned(), place.name.to_owned())) else {
-            return Ok(());
-        };
+        // The Stage's own watch may be behind this one.
+        let outcomes = self.stages.entry((place.landscape.to_owned(), place.name.to_owned())).or_default();
         let vector = &promotion.spec.vector;
         let kind = ChangeKind::Waits { state, promotion: Some(promotion.name_any()) };
         self.ready.push_back(StageChange::new(place, vector, outcomes.title(vector), kind));
