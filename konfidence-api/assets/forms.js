@@ -70,10 +70,9 @@ export async function send(form) {
     }
     if (dialog && response.ok) {
       dismiss(dialog);
-      announce(form.dataset);
+      announce(form.dataset, answer.warnings ?? []);
     } else if (dialog?.isConnected) {
-      // As on the pages, characters that are invisible or change the direction of text are shown as escapes.
-      const why = `Not done: ${answer.detail}`.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`);
+      const why = escaped(`Not done: ${answer.detail}`);
       if (response.status === 412) freeze(dialog, why);
       else objection(why);
     }
@@ -84,10 +83,21 @@ export async function send(form) {
   refresh();
 }
 
-/** @param {DOMStringMap} form What is `done`, and the address of the step that is still needed. */
-function announce({ done = "", next }) {
-  const message = element("p", "", done);
+/**
+ * As on the pages, characters that are invisible or change the direction of text are shown as escapes.
+ * @param {string} text
+ */
+function escaped(text) {
+  return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`);
+}
+
+/**
+ * @param {DOMStringMap} form What is `done`, and the address of the step that is still needed.
+ * @param {string[]} warnings
+ */
+function announce({ done = "", next }, warnings) {
+  const message = element("p", "", [done, ...warnings.map((warning) => escaped(`Warning: ${warning}.`))].join(" "));
   if (next) message.append(" ", Object.assign(element("a", "", "Review…"), { href: next }));
   part("toast").replaceChildren(message);
-  setTimeout(() => message.remove(), next ? 30000 : 5000);
+  setTimeout(() => message.remove(), next || warnings.length > 0 ? 30000 : 5000);
 }

@@ -9,12 +9,11 @@ use konfidence_kube::access::{Access, AccessError, Choice};
 use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::policy::Policies;
+use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::pushes::Pushes;
 use konfidence_sdk::project::{Project, ProjectError, Request};
-use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::StoreError;
+use konfidence_types::Stage;
 use konfidence_types::policy::Author;
 use kube::api::PostParams;
 use kube::config::AuthInfo;
@@ -160,9 +159,9 @@ impl Cluster {
     }
 
     /// Converts an error of the store in a command that only reads, where nothing is left uncertain.
-    pub(crate) fn read_failure(&self, error: StoreError) -> Failure {
-        match error {
-            StoreError::Unavailable { message, source, .. } => {
+    pub(crate) fn read_failure(&self, error: impl Into<ProjectError>) -> Failure {
+        match error.into() {
+            ProjectError::Store(StoreError::Unavailable { message, source, .. }) => {
                 let cause = source.as_deref().map_or(message, |source| root_cause(source));
                 Failure::Other(format!("cannot read from {}: {cause}", self.url))
             }
@@ -194,35 +193,19 @@ impl Cluster {
         Ok((name, user.groups.unwrap_or_default()))
     }
 
-    /// Returns the operations on promotions and configs, without events.
-    pub(crate) fn promotions(&self) -> Reconciler<Promotions> {
-        Promotions::over(self.store.clone()).with_clock(self.clock.clone())
+    /// Returns the command's project, for reads. It posts no events.
+    pub(crate) fn project(&self) -> Project<KubeStore> {
+        Project::open(self.store.clone(), &self.namespace).with_clock(self.clock.clone())
     }
 
-    /// Returns the operations on gates and rollouts, without events.
-    pub(crate) fn policies(&self) -> Reconciler<Policies> {
-        Policies::over(self.store.clone()).with_clock(self.clock.clone())
+    /// Reads a Stage of the command's project.
+    pub(crate) async fn stage(&self, name: &StageName) -> Result<Arc<Stage>, ProjectError> {
+        self.project().stage(name.into()).await
     }
 
     /// Returns the pushes to the project of the command's namespace.
     pub(crate) fn pushes(&self) -> Pushes<'_> {
-        Pushes::new(&self.store, self.promotions(), self.policies(), &self.namespace)
-    }
-
-    /// Performs `operation` for the caller, and waits until its events are posted, because the process ends after that.
-    /// Returns the result and the caller.
-    pub(crate) async fn act<T>(
-        &self,
-        operation: impl AsyncFnOnce(&Author, &Reconciler<Promotions>, &Reconciler<Policies>) -> Result<T, Failure>,
-    ) -> Result<(T, String), Failure> {
-        let author = self.author().await?;
-        let (events, posting) = self.events();
-        let (promotions, policies) =
-            (self.promotions().with_events(events.clone()), self.policies().with_events(events));
-        let done = Box::pin(operation(&author, &promotions, &policies)).await;
-        drop((promotions, policies));
-        posting.await;
-        Ok((done?, author.name))
+        Pushes::over(&self.store, self.clock.clone(), &self.namespace)
     }
 
     pub(crate) async fn author(&self) -> Result<Author, Failure> {
@@ -233,8 +216,7 @@ impl Cluster {
     /// Calls the SDK's entry for the command's project, and waits until its events are posted.
     pub(crate) async fn in_project<T>(&self, call: impl AsyncFnOnce(&Project<KubeStore>) -> T) -> T {
         let (events, posting) = self.events();
-        let project =
-            Project::open(self.store.clone(), &self.namespace).with_clock(self.clock.clone()).with_events(events);
+        let project = self.project().with_events(events);
         let done = Box::pin(call(&project)).await;
         drop(project);
         posting.await;

@@ -1,11 +1,13 @@
 //! Operations on configs: `konfidence suspend`, `resume` and `release`.
 
 use clap::Args;
+use konfidence_sdk::project::Place;
 use konfidence_sdk::store::Key;
 use konfidence_types::VectorPromotionConfig;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::warn;
 use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::name;
@@ -77,8 +79,11 @@ impl SuspensionArgs {
     async fn run_on_stage(&self, is_suspended: bool) -> Result<(), Failure> {
         let cluster = self.result.cluster.connect().await?;
         let stage = self.config.stage(&cluster).await?;
+        let place = Place::from(&stage);
         if is_suspended {
-            let done = cluster.policies().suspend_drift_correction(&stage).await?;
+            let (done, _) =
+                cluster.decide("", async |project, request| project.suspend_stage(place, &request).await).await?;
+            warn(&done.warnings);
             let end = format!("`konfidence resume stage/{} -n {}`", stage.name, stage.project);
             self.result.report(
                 &*done.object,
@@ -87,7 +92,9 @@ impl SuspensionArgs {
                 ),
             )
         } else {
-            let done = cluster.policies().resume_drift_correction(&stage).await?;
+            let (done, _) =
+                cluster.decide("", async |project, request| project.resume_stage(place, &request).await).await?;
+            warn(&done.warnings);
             let effect = match self.app.to {
                 Some(_) => "the controllers continue any commit or revert that was waiting for a person",
                 None => "what it runs is applied again, which restores each field that the files set",
@@ -101,7 +108,9 @@ impl ConfigArgs {
     /// Runs `konfidence suspend`.
     async fn suspend(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
-        let done = cluster.promotions().suspend(&key).await.map_err(|refusal| self.hinted(refusal.into()))?;
+        let done = cluster.decide("", async |project, request| project.suspend(key.name(), &request).await).await;
+        let (done, _) = done.map_err(|failure| self.hinted(failure))?;
+        warn(&done.warnings);
         let change = if done.changed { "suspended" } else { "was suspended already" };
         self.result.report(&*done.object, format!("config {key} {change}"))
     }
@@ -109,7 +118,9 @@ impl ConfigArgs {
     /// Runs `konfidence resume`.
     async fn resume(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
-        let done = cluster.promotions().resume(&key).await.map_err(|refusal| self.hinted(refusal.into()))?;
+        let done = cluster.decide("", async |project, request| project.resume(key.name(), &request).await).await;
+        let (done, _) = done.map_err(|failure| self.hinted(failure))?;
+        warn(&done.warnings);
         let change = if done.changed { "resumed" } else { "was not suspended" };
         self.result.report(&*done.object, format!("config {key} {change}"))
     }
@@ -117,8 +128,10 @@ impl ConfigArgs {
     /// Runs `konfidence release`.
     pub(crate) async fn release(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
-        let released = cluster.promotions().release(&key, &cluster.caller().await?).await?;
-        self.result.report(&*released, format!("config {key} is no longer held"))
+        let (done, _) =
+            cluster.decide("", async |project, request| project.release(key.name(), &request).await).await?;
+        warn(&done.warnings);
+        self.result.report(&*done.object, format!("config {key} is no longer held"))
     }
 
     fn hinted(&self, failure: Failure) -> Failure {

@@ -102,7 +102,7 @@ async fn explain(parts: &Parts, cluster: &Cluster, kind: Kind, name: &str) -> Re
         explained.map_err(|error| Failure::of(&*error))
     };
     if let Some(landscape) = landscape {
-        let namespaces = cluster.promotions().stage_namespaces(&cluster.namespace).await?.by_landscape;
+        let namespaces = cluster.project().stage_namespaces().await?.by_landscape;
         let Some(namespace) = namespaces.get(landscape) else { return Ok(None) };
         return within(namespace).await;
     }
@@ -111,7 +111,7 @@ async fn explain(parts: &Parts, cluster: &Cluster, kind: Kind, name: &str) -> Re
         return Ok(explained);
     }
     // As `get` does, look for the stage in the landscapes of the project. A user who may not list them has none.
-    let landscapes = cluster.promotions().stage_namespaces(&cluster.namespace).await;
+    let landscapes = cluster.project().stage_namespaces().await;
     let mut found = Vec::new();
     for namespace in landscapes.map(|it| it.by_landscape).unwrap_or_default().into_values() {
         if let Some(explained) = within(&namespace).await? {

@@ -71,6 +71,14 @@ pub(crate) fn complain(text: impl Display) {
     lines(text.to_string()).iter().for_each(quote);
 }
 
+/// Writes the warnings of an operation to stderr.
+#[cfg(feature = "full")]
+pub(crate) fn warn(warnings: &[String]) {
+    for warning in warnings {
+        complain(format!("warning: {warning}"));
+    }
+}
+
 /// Writes a line of another program to stderr, in its own words.
 pub(crate) fn quote(text: impl Display) {
     let _ = writeln!(std::io::stderr().lock(), "{}", OneLine(text));

@@ -129,7 +129,7 @@ impl Get {
         }
         let mut namespaces = vec![Some(cluster.namespace.clone())];
         if self.what.kind == Kind::Stages {
-            match cluster.promotions().stage_namespaces(&cluster.namespace).await {
+            match cluster.project().stage_namespaces().await {
                 Ok(found) => {
                     found.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
                     namespaces.extend(found.by_landscape.into_values().map(Some));

@@ -40,7 +40,7 @@ pub(crate) async fn config_for_promotion(cluster: &Cluster, name: &str, failure:
     let Some(key) = mistaken_config(cluster, name, &failure).await else {
         return Box::pin(app_for_promotion(cluster, name, failure)).await;
     };
-    let Ok(explanation) = cluster.promotions().explain(&key).await else { return failure };
+    let Ok(explanation) = cluster.project().explain(name).await else { return failure };
     let waiting = explanation.about("promotion").filter(|it| it.about("wait").any(|wait| wait.reason == "Approval"));
     let names: Vec<_> = waiting.filter_map(|it| Some(&*it.object.as_ref()?.name)).take(MAX_NAMED).collect();
     let remedy = match &*names {
@@ -61,7 +61,7 @@ async fn app_for_promotion(cluster: &Cluster, name: &str, failure: Failure) -> F
 }
 
 /// Returns whether the table of versions has `app`. `None`: there is no such table.
-pub(crate) async fn has_app(cluster: &Cluster, app: &str) -> Option<bool> {
+async fn has_app(cluster: &Cluster, app: &str) -> Option<bool> {
     let table = cluster.in_project(async |project| project.versions().await).await.ok()??;
     Some(table.rows.iter().any(|row| row.name.split('/').next() == Some(app)))
 }
@@ -134,6 +134,7 @@ mod tests {
     use std::sync::Arc;
 
     use konfidence_apiserver::ApiServer;
+    use konfidence_sdk::promotion::Promotions;
     use konfidence_types::{SourceRef, TargetRef, VectorPromotionConfigSpec};
 
     use super::*;
@@ -150,7 +151,8 @@ mod tests {
 
         cluster.clock = Arc::new(cluster.clock.now() + 2 * UNATTENDED);
         assert!(no_controller(&cluster).await.expect("a warning").contains("config default/to-dev"));
-        cluster.promotions().reconcile(&Key::of(&*config)).await.expect("a pass");
+        let promotions = Promotions::over(cluster.store.clone()).with_clock(cluster.clock.clone());
+        promotions.reconcile(&Key::of(&*config)).await.expect("a pass");
         assert_eq!(no_controller(&cluster).await, None);
     }
 }

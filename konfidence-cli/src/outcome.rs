@@ -5,6 +5,7 @@ use std::sync::Arc;
 use clap::{Args, ValueEnum};
 use futures::future::join_all;
 use konfidence_sdk::policy::{StageName, has_rollout};
+use konfidence_sdk::project::Place;
 use konfidence_sdk::project::versions::internal::is_through_git;
 use konfidence_sdk::promotion::{awaits_clearance, awaits_source};
 use konfidence_types::VectorPromotion;
@@ -182,13 +183,13 @@ impl OutcomeArgs {
             [message].iter().chain(remarks).try_for_each(say)?;
             let Some(waited) = self.wait.run(cluster, &name).await else { return Ok(()) };
             let end = waited.end?;
-            if cluster.policies().stage(&stage).await.is_ok_and(|stage| is_through_git(&stage)) {
+            if cluster.stage(&stage).await.is_ok_and(|stage| is_through_git(&stage)) {
                 say(format!("the release to {stage} has begun"))?;
             } else {
                 say(format!("promotion {}/{name} succeeded: {end}", cluster.namespace))?;
             }
         }
-        let written = cluster.policies().stage(&stage).await;
+        let written = cluster.stage(&stage).await;
         // In place a release can fail without any policy, so a wait that ended here would report a wrong success.
         if written.as_ref().is_ok_and(|it| has_application(it))
             || (awaits_clearance(promotion) && has_rollout(&*written?))
@@ -213,10 +214,9 @@ impl OutcomeArgs {
 /// Returns a warning if the vector of `promotion` has failed in the Stage that it comes from.
 async fn abort_in_source(cluster: &Cluster, promotion: &VectorPromotion) -> Option<String> {
     let (source, vector) = (&promotion.spec.source, &promotion.spec.vector);
-    let (policies, stage) =
-        (cluster.policies(), StageName::new(&cluster.namespace, source.landscape.as_ref()?, &source.name));
-    policies.stage(&stage).await.ok().filter(|it| has_rollout(it) && it.spec.vector == *vector)?;
-    let failure = policies.gates(&stage).await.ok()?.rollout?.failure?;
+    let (project, stage) = (cluster.project(), Place { landscape: source.landscape.as_ref()?, name: &source.name });
+    project.stage(stage).await.ok().filter(|it| has_rollout(it) && it.spec.vector == *vector)?;
+    let failure = project.gates(stage).await.ok()?.rollout?.failure?;
     Some(format!(
         "warning: {vector} has not passed its rollout in {stage}, so it is not promoted from there: {failure}"
     ))

@@ -18,7 +18,7 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
 use crate::git::candidate::CandidateArgs;
-use crate::git::naming::{AppArgs, vector_of};
+use crate::git::naming::AppArgs;
 use crate::git::whole_stage::Selection;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
@@ -257,12 +257,12 @@ impl Promote {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
         if self.app.to.is_some() {
-            self.vector = vector_of(&cluster, &self.config, None, &self.vector).await?;
+            self.vector = cluster.project().app_vector(&self.config, None, &self.vector).await?;
             self.config = self.app.config(&self.config);
         }
         let key = Key::new(&cluster.namespace, &self.config);
         // A user who may not read the rest of the project gets no warning.
-        let resolved = cluster.promotions().resolve_vector(&key, &self.vector).await;
+        let resolved = cluster.project().resolve_vector(key.name(), &self.vector).await;
         let is_known = resolved.ok().is_none_or(|resolved| resolved.is_known);
         let reason = self.reason.as_deref().unwrap_or_default();
         let (created, _) = cluster

@@ -1,11 +1,10 @@
 //! `konfidence publish`: a new vector for a template.
 
 use clap::Args;
-use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::store::Key;
 
 use crate::failure::Failure;
-use crate::format::complain;
+use crate::format::warn;
 use crate::name;
 use crate::outcome::ResultArgs;
 
@@ -29,16 +28,10 @@ impl Publish {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.result.cluster.connect().await?;
-        let key = Key::new(&cluster.namespace, &self.template);
-        let done = cluster.promotions().publish(&key, &self.vector).await?;
+        let done = cluster.project().publish(&self.template, &self.vector).await?;
         let vector = done.object.status.as_ref().and_then(|status| status.latest_vector.as_deref()).unwrap_or_default();
-        let target = &done.object.spec.upload_target;
-        if split_vector(vector).is_none_or(|(component, _)| component != target) {
-            complain(format!(
-                "warning: vector {vector} is not in the template's upload target {target}: check its spelling"
-            ));
-        }
+        warn(&done.warnings);
         let change = if done.changed { "has vector" } else { "already had vector" };
-        self.result.report(&*done.object, format!("template {key} {change} {vector}"))
+        self.result.report(&*done.object, format!("template {} {change} {vector}", Key::of(&*done.object)))
     }
 }

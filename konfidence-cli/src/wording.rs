@@ -37,7 +37,7 @@ async fn of(cluster: &Cluster) -> Option<Wording> {
     let template = cluster.api::<VectorTemplate>().get(TEMPLATE).await.ok()?;
     // The vectors of apps have their versions in their names, and so need no Stage.
     let is_assembled = RECORD_TAGS.read(&template.metadata).is_some();
-    let stages = if is_assembled { cluster.policies().stages(&cluster.namespace).await.ok()? } else { Vec::new() };
+    let stages = if is_assembled { cluster.project().stages().await.ok()? } else { Vec::new() };
     Some(Wording::through_git(&cluster.namespace, stages.iter().map(|(_, stage)| &**stage)))
 }
 

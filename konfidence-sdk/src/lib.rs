@@ -14,7 +14,7 @@
 //! for applications that Konfidence deploys. All methods return the same error type, [`project::ProjectError`].
 //!
 //! ```
-//! use konfidence_sdk::project::{Project, ProjectError, Request};
+//! use konfidence_sdk::project::{Place, Project, ProjectError, Request};
 //! use konfidence_sdk::promotion::{Promotions, Refusal};
 //! use konfidence_sdk::types::{SourceRef, TargetRef};
 //! use konfidence_sdk::{kernel::Runner, store::MemoryStore};
@@ -37,7 +37,8 @@
 //!
 //! bakery.approve("to-prod-2", &Request::by("anna").reviewed("1.5.0")).await?;
 //! controller.run_until_idle().await?;
-//! assert_eq!(bakery.vector("eu", "prod").await?.as_deref(), Some("registry.example/bakery//menu:1.5.0"));
+//! let prod = Place { landscape: "eu", name: "prod" };
+//! assert_eq!(bakery.vector(prod).await?.as_deref(), Some("registry.example/bakery//menu:1.5.0"));
 //!
 //! // The older one is superseded, so a late approval cannot take prod back.
 //! let late = bakery.approve("to-prod-1", &Request::by("ben")).await;
@@ -69,8 +70,6 @@
 //!        |            |
 //!   kernel/                        the reconcile loop that all domains share: read, decide, write, explain
 //!        |            |
-//!   condition  naming  indexes  text           helpers that several domains use
-//!        |            |
 //!   store/  registry/  clock  event   traits for I/O and time, with in-memory implementations
 //! ```
 //!
@@ -79,50 +78,41 @@
 //! writes. Finally, the [`kernel`] performs the writes in order, and stops at the first write conflict. **The cluster
 //! is in a valid state after each write of a plan**, so a crash between two writes needs no recovery.
 
+// Apart from `project`, each module is a list of the items that programs need from the crates below this one.
+#[cfg(feature = "application")]
+pub mod application;
+#[cfg(feature = "assembly")]
+pub mod assembly;
+pub mod clock;
+#[cfg(feature = "delivery")]
+pub mod delivery;
 #[cfg(feature = "deployer")]
 pub mod deployer;
+pub mod event;
+#[cfg(feature = "git")]
+pub mod git;
+#[cfg(feature = "registry")]
+pub mod helm;
+#[cfg(feature = "history")]
+pub mod history;
+pub mod kernel;
+pub mod landscape;
+#[cfg(feature = "notification")]
+pub mod notification;
+pub mod outgoing;
+#[cfg(feature = "pipeline")]
+pub mod pipeline;
+#[cfg(feature = "policy")]
+pub mod policy;
 pub mod project;
+pub mod promotion;
 #[cfg(feature = "registry")]
 pub mod registry;
-
-#[cfg(feature = "application")]
-#[doc(inline)]
-pub use konfidence_sdk_application as application;
-#[cfg(feature = "assembly")]
-#[doc(inline)]
-pub use konfidence_sdk_assembly as assembly;
-#[doc(hidden)]
-pub use konfidence_sdk_core::__domain_store;
-#[cfg(feature = "policy")]
-#[doc(inline)]
-pub use konfidence_sdk_core::policy;
-#[doc(inline)]
-pub use konfidence_sdk_core::{
-    clock, condition, event, indexes, kernel, naming, outgoing, promotion, store, text, upgrade,
-};
-#[cfg(feature = "registry")]
-#[doc(inline)]
-pub use konfidence_sdk_core::{helm, yaml};
-#[cfg(feature = "delivery")]
-#[doc(inline)]
-pub use konfidence_sdk_delivery as delivery;
-#[cfg(feature = "git")]
-#[doc(inline)]
-pub use konfidence_sdk_git as git;
-#[cfg(feature = "history")]
-#[doc(inline)]
-pub use konfidence_sdk_history as history;
-#[doc(inline)]
-pub use konfidence_sdk_landscape as landscape;
-#[cfg(feature = "notification")]
-#[doc(inline)]
-pub use konfidence_sdk_notification as notification;
-#[cfg(feature = "pipeline")]
-#[doc(inline)]
-pub use konfidence_sdk_pipeline as pipeline;
 #[cfg(feature = "stand-ins")]
-#[doc(inline)]
-pub use konfidence_sdk_sim as sim;
+pub mod sim;
+pub mod store;
+pub mod text;
+pub mod upgrade;
 
 // The foreign types of public signatures, so that a user needs no dependency of the same version.
 pub use async_trait::async_trait;

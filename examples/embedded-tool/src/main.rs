@@ -2,7 +2,7 @@
 //!
 //! It needs no cluster and depends on no network crate, as `cargo tree -p embedded-tool` shows.
 
-use konfidence_sdk::project::{Project, ProjectError, Request};
+use konfidence_sdk::project::{Place, Project, ProjectError, Request};
 use konfidence_sdk::promotion::{Promotions, Refusal};
 use konfidence_sdk::types::{SourceRef, TargetRef};
 use konfidence_sdk::{kernel::Runner, store::MemoryStore};
@@ -26,13 +26,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
         bakery.approve("to-prod-2", &Request::by("anna").reviewed("1.5.0")).await?;
         controller.run_until_idle().await?;
-        assert_eq!(bakery.vector("eu", "prod").await?.as_deref(), Some("registry.example/bakery//menu:1.5.0"));
+        let prod = Place { landscape: "eu", name: "prod" };
+        assert_eq!(bakery.vector(prod).await?.as_deref(), Some("registry.example/bakery//menu:1.5.0"));
 
         // The older one is superseded, so a late approval cannot take prod back.
         let late = bakery.approve("to-prod-1", &Request::by("ben")).await;
         assert!(matches!(late, Err(ProjectError::Promotion(Refusal::Superseded { .. }))));
 
-        println!("prod has the vector {}", bakery.vector("eu", "prod").await?.unwrap_or_default());
+        println!("prod has the vector {}", bakery.vector(prod).await?.unwrap_or_default());
         if let Err(refusal) = late {
             println!("the late approval was refused: {refusal}");
         }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
 use konfidence_sdk::policy::{Verifications, freeze_environment};
-use konfidence_sdk::project::ProjectError;
-use konfidence_sdk::promotion::Asked;
-use konfidence_sdk::promotion::{Inbox, Promotions, Snapshot, load};
+use konfidence_sdk::project::{Place, ProjectError, Recorded};
+use konfidence_sdk::promotion::{Inbox, Snapshot, load};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
 use konfidence_sdk::upgrade::Upgrades;
@@ -59,10 +58,14 @@ pub(super) fn edited<K: Object>(edited: &Edited<K>) -> Done<Value> {
     Done { repeated: !edited.changed, ..done(&edited.object) }
 }
 
+pub(super) fn recorded<K: Object>(recorded: Recorded<K>) -> Done<Value> {
+    Done { repeated: !recorded.changed, warnings: recorded.warnings, ..done(&recorded.object) }
+}
+
 impl Performer<'_> {
     pub(super) fn perform(&self) -> BoxFuture<'_, Performed> {
         Box::pin(async move {
-            let (user, is_unchanged) = (&*self.call.user.name, |flow: &Snapshot| self.is_unchanged(flow));
+            let user = &*self.call.user.name;
             Ok(match &self.action.operation {
                 Operation::Approve(comment) => self.approve(self.request(comment)).await?,
                 Operation::ApproveAccepting { comment, hash } => {
@@ -72,7 +75,7 @@ impl Performer<'_> {
                     Box::pin(self.approve_version(landscape, version, comment)).await?
                 }
                 Operation::Stage(landscape, operation) => Box::pin(self.on_stage(landscape, operation)).await?,
-                Operation::Lift => done(&self.policies().lift(&self.key(), user).await?),
+                Operation::Lift => recorded(self.project().lift(&self.action.name, &self.request("")).await?),
                 Operation::ReportOrder(report) => {
                     let checks = Reconciler::over(
                         Verifications::default(),
@@ -94,9 +97,7 @@ impl Performer<'_> {
                 Operation::Promote(text, reason) => {
                     done(&self.project().promote(&self.action.name, text, &self.request(reason)).await?)
                 }
-                Operation::Release => {
-                    done(&self.promotions().release(&self.key(), Asked::by(user).only_if(&is_unchanged)).await?)
-                }
+                Operation::Release => recorded(self.project().release(&self.action.name, &self.request("")).await?),
                 Operation::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,
                 Operation::Refresh => {
                     done(&assembly::refresh(&self.store, &self.key(), self.call.now()).await?.template)
@@ -131,12 +132,6 @@ impl Performer<'_> {
         Key::new(&*self.action.project, &*self.action.name)
     }
 
-    pub(super) fn promotions(&self) -> Reconciler<Promotions> {
-        Promotions::over(self.store.clone())
-            .with_clock(self.call.service.clock.clone())
-            .with_events(self.events.clone())
-    }
-
     fn upgrades(&self) -> Reconciler<Upgrades> {
         let service = &self.call.service;
         Upgrades::over(self.store.clone(), service.upgrades.clone()).with_clock(service.clock.clone())
@@ -168,7 +163,7 @@ impl Performer<'_> {
 
     /// Finds the promotion and approves it by its name, so that a repetition gets the same answer on both routes.
     async fn approve_version(&self, landscape: &str, version: &str, comment: &str) -> Performed {
-        let review = match self.project().candidate(&self.action.name, landscape, version).await {
+        let review = match self.project().candidate(Place { landscape, name: &self.action.name }, version).await {
             // The SDK's own text is addressed to a program that builds a project.
             Err(ProjectError::UnknownLandscape { landscape, .. }) => {
                 return Err(StoreError::NotFound { object: ObjectRef::named(&landscape) }.into());
@@ -192,8 +187,8 @@ impl Performer<'_> {
                 self.store.expect(&**config);
             }
         }
-        let promotions = self.promotions();
-        Ok(edited(&if wanted { promotions.suspend(&key).await } else { promotions.resume(&key).await }?))
+        let (project, name, request) = (self.project(), key.name(), self.request(""));
+        Ok(recorded(if wanted { project.suspend(name, &request).await } else { project.resume(name, &request).await }?))
     }
 
     async fn approve_group(&self, group: &str, comment: Option<&str>) -> Performed {

@@ -1,17 +1,12 @@
 //! The operations on a Stage: its gates, its rollout, and its rollback. Their bodies name what the user has decided on.
 
-use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::policy::OverrideFor;
-use konfidence_sdk::policy::{CheckReport, Policies, StageName};
-use konfidence_sdk::project::{Project, ProjectError, Request};
-use konfidence_sdk::promotion::Refusal;
-use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
+use konfidence_sdk::project::{Place, Project, ProjectError, Request};
+use konfidence_sdk::types::policy::{Author, GateRecord, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
 use serde_json::Value;
 
 use super::Done;
-use super::perform::{Performed, Performer, Refused, done, edited};
+use super::perform::{Performed, Performer, Refused, done, recorded};
 use super::store::Acting;
 use crate::auth::{Resource, Right};
 use crate::read::flow_tag;
@@ -20,7 +15,7 @@ pub(crate) enum StageOperation {
     Freeze { reason: String, whole_landscape: bool },
     Unfreeze { whole_landscape: bool },
     Override { promotion: Option<String>, gates: Vec<String>, reason: String, duration: Option<GoDuration> },
-    Report(CheckReport),
+    Report { name: String, vector: String, passed: bool, comment: String },
     Pause { reason: String },
     Continue { attempt: String, comment: String },
     Abort { vector: Option<String>, reason: String },
@@ -38,7 +33,7 @@ impl StageOperation {
             Self::Freeze { .. } => "/projects/{project}/stages/{landscape}/{name}/freeze",
             Self::Unfreeze { .. } => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
             Self::Override { .. } => "/projects/{project}/stages/{landscape}/{name}/override",
-            Self::Report(_) => "/projects/{project}/stages/{landscape}/{name}/report",
+            Self::Report { .. } => "/projects/{project}/stages/{landscape}/{name}/report",
             Self::Pause { .. } => "/projects/{project}/stages/{landscape}/{name}/pause",
             Self::Continue { .. } => "/projects/{project}/stages/{landscape}/{name}/continue",
             Self::Abort { .. } => "/projects/{project}/stages/{landscape}/{name}/abort",
@@ -53,7 +48,7 @@ impl StageOperation {
         match self {
             Self::Freeze { .. } | Self::Unfreeze { .. } => vec![policies.right("create"), policies.right("patch")],
             Self::Override { .. } => vec![policies.right("override"), record],
-            Self::Report(_) => vec![record],
+            Self::Report { .. } => vec![record],
             Self::Pause { .. } | Self::Continue { .. } => vec![promotions.right("approve"), record],
             Self::Abort { .. } => vec![patch],
             Self::Retry { .. } => vec![promotions.right("approve"), patch],
@@ -75,10 +70,6 @@ impl StageOperation {
 }
 
 impl Performer<'_> {
-    pub(super) fn policies(&self) -> Reconciler<Policies> {
-        Policies::over(self.store.clone()).with_clock(self.call.service.clock.clone()).with_events(self.events.clone())
-    }
-
     pub(super) fn author(&self) -> Author {
         Author::new(&self.call.user.name, self.call.user.groups.clone())
     }
@@ -92,6 +83,7 @@ impl Performer<'_> {
         let tag = self.tag.map(str::to_owned);
         Request::from(self.author())
             .comment(comment)
+            .prediction(self.store.is_dry())
             .only_if(move |flow| tag.as_ref().is_none_or(|tag| *tag == flow_tag(flow)))
     }
 
@@ -111,53 +103,36 @@ impl Performer<'_> {
     }
 
     pub(super) async fn on_stage(&self, landscape: &str, operation: &StageOperation) -> Performed {
-        let (policies, author, project) = (self.policies(), self.author(), &*self.action.project);
-        let stage = StageName::new(project, landscape, &self.action.name);
-        let target =
-            |is_whole: bool| PolicyTarget::new(landscape, if is_whole { Vec::new() } else { vec![stage.name.clone()] });
+        let (project, place) = (self.project(), Place { landscape, name: &self.action.name });
         Ok(match operation {
-            StageOperation::Freeze { reason, whole_landscape } => {
-                done(&policies.freeze(project, &target(*whole_landscape), &author.name, reason, None).await?)
+            StageOperation::Freeze { reason, whole_landscape: true } => {
+                recorded(project.freeze_landscape(landscape, &self.request(reason)).await?)
             }
-            StageOperation::Unfreeze { whole_landscape } => {
-                done(&policies.unfreeze(project, &target(*whole_landscape), &author.name).await?)
+            StageOperation::Freeze { reason, .. } => recorded(project.freeze(place, &self.request(reason)).await?),
+            StageOperation::Unfreeze { whole_landscape: true } => {
+                recorded(project.unfreeze_landscape(landscape, &self.request("")).await?)
             }
+            StageOperation::Unfreeze { .. } => recorded(project.unfreeze(place, &self.request("")).await?),
             StageOperation::Override { promotion, gates, reason, duration } => {
-                let promotion = match promotion.as_ref().map(|name| Key::<VectorPromotion>::new(project, name)) {
-                    Some(key) => {
-                        Some(self.store.get(&key).await?.ok_or(Refusal::PromotionNotFound { promotion: key })?)
-                    }
-                    None => None,
-                };
-                let duration = duration.unwrap_or(GoDuration::from_secs(3600));
-                done(
-                    &policies
-                        .override_gates(
-                            &stage,
-                            promotion.as_deref().map_or(OverrideFor::Stage(None), OverrideFor::Promotion),
-                            gates,
-                            duration,
-                            &author,
-                            reason,
-                        )
-                        .await?,
-                )
+                let request = duration.iter().copied().fold(self.request(reason), Request::lasting);
+                recorded(project.override_gates(place, promotion.as_deref(), gates, &request).await?)
             }
-            StageOperation::Report(report) => done(&policies.report(&stage, report, &author).await?),
-            StageOperation::Pause { reason } => edited(&policies.pause_rollout(&stage, &author, reason).await?),
+            StageOperation::Report { name, vector, passed, comment } => {
+                recorded(project.report(place, name, vector, *passed, &self.request(comment)).await?)
+            }
+            StageOperation::Pause { reason } => recorded(project.pause_rollout(place, &self.request(reason)).await?),
             StageOperation::Continue { attempt, comment } => {
-                done(&policies.continue_rollout(&stage, attempt, &author, comment).await?)
+                recorded(project.continue_rollout(place, Some(attempt), &self.request(comment)).await?)
             }
             StageOperation::Abort { vector, reason } => {
                 let request = vector.iter().fold(self.request(reason), Request::reviewed);
-                edited(&self.project().abort(landscape, &stage.name, &request).await?)
+                recorded(project.abort(place, &request).await?)
             }
             StageOperation::Retry { vector } => {
-                done(&self.project().retry_stage(landscape, &stage.name, &self.request("").reviewed(vector)).await?)
+                done(&project.retry_stage(place, &self.request("").reviewed(vector)).await?)
             }
             StageOperation::RollBack { from, to, reason } => {
-                let request = self.request(reason).reviewed(from);
-                let endorsed = self.project().roll_back(landscape, &stage.name, to.as_deref(), &request).await?;
+                let endorsed = project.roll_back(place, to.as_deref(), &self.request(reason).reviewed(from)).await?;
                 Done { warnings: endorsed.warnings, ..done(&endorsed.promotion) }
             }
         })

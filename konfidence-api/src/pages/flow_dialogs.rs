@@ -216,7 +216,11 @@ fn choose(call: &Call, flow: &Flow) -> Dialog {
 }
 
 async fn promote(call: &Call, flow: &Flow, text: &str) -> Answer<Dialog> {
-    let resolved = if is_version(text) { call.promotions().resolve_vector(&call.key(), text).await.ok() } else { None };
+    let resolved = if is_version(text) {
+        call.service.project(&call.project).resolve_vector(&call.name, text).await.ok()
+    } else {
+        None
+    };
     // A version that does not resolve stays as it is, and the prediction says why.
     let vector = resolved.map_or_else(|| text.to_owned(), |resolved| resolved.vector);
     let ([_, target], action) =

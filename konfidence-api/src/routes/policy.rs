@@ -80,7 +80,7 @@ pub(super) fn of_environments() -> Vec<Route> {
 async fn gates(call: Call) -> Answer<Value> {
     call.require_list::<StagePolicy>(&call.project).await?;
     read::stage(&call).await?;
-    let place = konfidence_sdk::project::Place { landscape: &call.part, name: &call.name };
+    let place = Place { landscape: &call.part, name: &call.name };
     Ok(json!(call.service.project(&call.project).gates(place).await?))
 }
 

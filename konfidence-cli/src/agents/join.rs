@@ -12,6 +12,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::RoleBinding;
 use konfidence_sdk::clock::parse_duration;
+use konfidence_sdk::project::Project;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
 use konfidence_types::cluster::lease::{RIVAL, TOKEN_EXPIRES};
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
@@ -146,8 +147,8 @@ impl Join {
         let mut namespace = None;
         for pause in LANDSCAPE_PAUSES {
             tokio::time::sleep(Duration::from_secs(pause)).await;
-            namespace =
-                hub.cluster.promotions().stage_namespaces(project).await?.by_landscape.remove(&found.name_any());
+            let mut namespaces = Project::open(store.clone(), project).stage_namespaces().await?;
+            namespace = namespaces.by_landscape.remove(&found.name_any());
             if namespace.is_some() {
                 break;
             }

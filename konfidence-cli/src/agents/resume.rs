@@ -40,7 +40,7 @@ impl Resume {
         // The agent knows the namespace of the landscape, and not that of the project.
         let stage = match cluster.store.get(&Key::<Stage>::new(&cluster.namespace, &self.stage.name)).await {
             Ok(Some(stage)) => stage,
-            _ => cluster.policies().stage(&self.stage.stage(&cluster).await?).await?,
+            _ => cluster.stage(&self.stage.stage(&cluster).await?).await?,
         };
         let mut request = ResumeRequest::default();
         request.changes_vector = self.change_vector;

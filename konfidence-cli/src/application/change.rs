@@ -5,7 +5,7 @@ use std::io::{Write, stderr, stdout};
 use konfidence_sdk::application::RenderedStage;
 use konfidence_sdk::application::format::{self, StagePlan, difference, pin_images, remarks, texts};
 use konfidence_sdk::application::impact::{Direction, Finding, Impact, StoredStage};
-use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::Place;
 use konfidence_sdk::registry::{Reference, vector};
 use konfidence_types::delivery::condition_type::RETURN_INCOMPLETE;
 use konfidence_types::{Stage, condition};
@@ -96,7 +96,7 @@ impl Running {
 
     /// Reads that of the stage `name` of konfidence.yaml.
     pub(super) async fn in_stage(cluster: &Cluster, reader: &Reader, name: &str) -> Result<Self, Failure> {
-        let stage = cluster.policies().stage(&StageName::new(&cluster.namespace, name, name)).await?;
+        let stage = cluster.project().stage(Place { landscape: name, name }).await?;
         Self::read(reader, &stage).await
     }
 }

@@ -7,6 +7,7 @@ use konfidence_sdk::application::Object;
 use konfidence_sdk::application::impact::{Direction, Effect};
 use konfidence_sdk::application::preflight::risks_of_rollback;
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::Place;
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::{Stage, VectorPromotion, condition};
@@ -80,7 +81,7 @@ impl Diff {
             return Err(hints::config_for_promotion(&cluster, given, missing).await);
         };
         let name = StageName::target_of(&promotion);
-        let stage = cluster.policies().stage(&name).await?;
+        let stage = cluster.stage(&name).await?;
         let to = &promotion.spec.vector;
         if let Some(target) = crate::git::target_of(
             &cluster,
@@ -90,8 +91,7 @@ impl Diff {
         .await
         {
             let lines = crate::git::diff(&reader, &target, to).await?;
-            let waiting =
-                cluster.in_project(async |project| project.candidates(&name.name, &name.landscape).await).await?;
+            let waiting = cluster.in_project(async |project| project.candidates(Place::from(&name)).await).await?;
             let review = waiting.into_iter().find(|review| review.promotion == key.name()).or(named);
             if let Some(format) = self.output {
                 return format.print(&json!({"to": to, "lines": lines, "review": review}));
@@ -99,7 +99,7 @@ impl Diff {
             review.iter().try_for_each(|review| {
                 crate::format::data(candidate::lines(review, self.show_values).join("\n") + "\n")
             })?;
-            if let Ok(gates) = cluster.policies().gates(&name).await {
+            if let Ok(gates) = cluster.project().gates(Place::from(&name)).await {
                 let mut closed = gates.of_promotion(key.name()).iter().filter(|gate| !gate.passes());
                 closed.try_for_each(|gate| say(format!("it waits: {}", gate.fact().text)))?;
             }
@@ -127,7 +127,7 @@ impl Diff {
 
 /// Returns a line about the push of `vector`, and one about each image that it changes in the Stage `name`.
 pub(crate) async fn lines_of_origin(cluster: &Cluster, name: &StageName, vector: &str) -> Vec<String> {
-    match cluster.policies().stage(name).await {
+    match cluster.stage(name).await {
         Ok(stage) if has_application(&stage) => super::origins::read(cluster).await.lines_for(&stage, vector),
         _ => Vec::new(),
     }
@@ -135,7 +135,7 @@ pub(crate) async fn lines_of_origin(cluster: &Cluster, name: &StageName, vector:
 
 /// Warns of what a rollback of the Stage to the vector `to` does to its stores and its users.
 pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName, to: &str) {
-    let Some(stage) = cluster.policies().stage(name).await.ok().filter(|it| has_application(it)) else { return };
+    let Some(stage) = cluster.stage(name).await.ok().filter(|it| has_application(it)) else { return };
     if crate::git::target_of(
         cluster,
         stage.metadata.namespace.as_deref().unwrap_or_default(),

@@ -29,7 +29,7 @@ pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: V
             lines.push(format!("{name}: {active} was {push}"));
             said.push(format!("{active} was {push}"));
         }
-        let Ok(stored) = cluster.policies().stage(&name).await else { continue };
+        let Ok(stored) = cluster.stage(&name).await else { continue };
         let is_promoted =
             |vector: &&str| stage.flows.iter().flat_map(|it| &it.promotions).any(|it| it.vector == *vector);
         let hotfix = origins.pending_hotfix(&stored).filter(|hotfix| !is_promoted(hotfix));

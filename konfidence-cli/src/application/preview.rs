@@ -51,7 +51,7 @@ impl Preview {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.cluster.connect().await?;
         let name = self.stage.stage(&cluster).await?;
-        let stage = cluster.policies().stage(&name).await?;
+        let stage = cluster.stage(&name).await?;
         let namespace = stage.namespace().unwrap_or_default();
         let id = stage.status.as_ref().and_then(|status| Some(&status.latest_vector_deployment_ref.as_ref()?.name));
         let deployment = match id {

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::application::Config;
 use konfidence_sdk::application::config::Stage;
 use konfidence_sdk::application::preflight::SecretContent;
-use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::Place;
 use kube::Api;
 use kube::api::{ListParams, PostParams};
 use serde_json::json;
@@ -193,7 +193,7 @@ impl Secrets {
 }
 
 async fn is_held(hub: &Cluster, name: &str) -> bool {
-    hub.policies().keeps_changes(&StageName::new(&hub.namespace, name, name)).await.unwrap_or_default()
+    hub.project().keeps_changes(Place { landscape: name, name }).await.unwrap_or_default()
 }
 
 impl Write<'_> {

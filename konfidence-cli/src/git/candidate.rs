@@ -4,9 +4,9 @@ use std::path::Path;
 
 use clap::Args;
 use konfidence_sdk::git::project::internal::configuration_lines;
-use konfidence_sdk::project::ProjectError;
 use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::versions::internal::with_version;
+use konfidence_sdk::project::{Place, ProjectError};
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
@@ -52,7 +52,10 @@ impl CandidateArgs {
     /// Like [`find`](Self::find), but fails with the review unless the version names all that it changes.
     pub(crate) async fn exactly(&self, cluster: &Cluster, app: &str) -> Result<Option<Review>, Failure> {
         if let (Some(stage), Some(version)) = (&self.to, &self.version) {
-            match cluster.in_project(async |project| project.candidate(app, stage, version).await).await {
+            match cluster
+                .in_project(async |project| project.candidate(Place { landscape: stage, name: app }, version).await)
+                .await
+            {
                 Ok(review) => return Ok(Some(review)),
                 Err(error @ ProjectError::Store(_)) => return Err(error.into()),
                 // The lines below say what waits instead.
@@ -70,9 +73,10 @@ impl CandidateArgs {
     /// Returns the candidates with the version, or else those with its tag.
     async fn fitting(&self, cluster: &Cluster, app: &str, takes_promoted: bool) -> Result<Vec<Review>, Failure> {
         let Some(stage) = &self.to else { return Ok(Vec::new()) };
+        let place = Place { landscape: stage, name: app };
         let missing =
             |what: String| Failure::NotFound(format!("{what}; see `konfidence status -n {}`", cluster.namespace));
-        let mut all = match cluster.in_project(async |project| project.candidates(app, stage).await).await {
+        let mut all = match cluster.in_project(async |project| project.candidates(place).await).await {
             Err(ProjectError::UnknownLandscape { .. }) => {
                 return Err(missing(format!(
                     "project {} has no stage {stage}, or you lack the RBAC permission to read that stage",
@@ -81,7 +85,7 @@ impl CandidateArgs {
             }
             all => all?,
         };
-        let promoted = cluster.in_project(async |project| project.uncommitted(app, stage).await).await?;
+        let promoted = cluster.in_project(async |project| project.uncommitted(place).await).await?;
         match promoted {
             Some(promoted) if takes_promoted => all.push(promoted),
             Some(promoted) if all.is_empty() => {
@@ -92,9 +96,6 @@ impl CandidateArgs {
                 )));
             }
             _ => {}
-        }
-        if all.is_empty() && crate::hints::has_app(cluster, app).await == Some(false) {
-            return Err(missing(format!("project {} has no app named {app}", cluster.namespace)));
         }
         let newest = all
             .first()

@@ -61,7 +61,7 @@ pub(crate) async fn first_stage(
     let stage = StageName::new(&cluster.namespace, target.landscape, target.name);
     let mut seen = String::new();
     let mut next_fitting = async || {
-        let stored = cluster.policies().stage(&stage).await?;
+        let stored = cluster.stage(&stage).await?;
         let vector = stored.spec.vector.clone();
         let is_new = std::mem::replace(&mut seen, vector.clone()) != vector;
         let why =

@@ -32,7 +32,7 @@ pub(crate) struct Answer {
 /// Waits for the next poll of git if `stage` asks for a release that may just have been merged, and returns whether git has that.
 pub(crate) async fn has_just_merged(cluster: &Cluster, stage: &StageName) -> bool {
     let deadline = Instant::now() + POLL;
-    let is_pending = async || cluster.policies().stage(stage).await.is_ok_and(|stage| is_on_its_way(&stage));
+    let is_pending = async || cluster.stage(stage).await.is_ok_and(|stage| is_on_its_way(&stage));
     if !is_pending().await {
         return false;
     }
@@ -55,7 +55,7 @@ pub(crate) async fn await_answer(cluster: &Cluster, stage: &StageName, endorsed:
     let deadline = Instant::now() + PATIENCE;
     loop {
         let stored = cluster.store.get(&Key::of(requested)).await.ok()??;
-        let stage = cluster.policies().stage(stage).await.ok()?;
+        let stage = cluster.stage(stage).await.ok()?;
         let ready = stage.status.as_ref().and_then(|status| condition(&status.conditions, READY));
         let has_started = !needs_person && stage.spec.vector == stored.spec.vector;
         let delay = ready.filter(|ready| has_started && ready.observed_generation == stage.metadata.generation);

@@ -79,7 +79,7 @@ async fn report_progress(cluster: &Cluster, total: usize, mut delay: Duration) -
         tokio::time::sleep(delay).await;
         delay = PROGRESS_INTERVAL;
         // The set-up itself reports a server that does not answer.
-        let Ok(stages) = cluster.policies().stages(&cluster.namespace).await else { continue };
+        let Ok(stages) = cluster.project().stages().await else { continue };
         let created = stages.len().min(total);
         let read = stages.iter().filter(|(_, stage)| !stage.spec.vector.is_empty()).count().min(total);
         let active = stages.iter().filter(|(_, stage)| stage.active().is_some()).count().min(total);

@@ -47,7 +47,7 @@ pub(crate) async fn follow(
         Ok(result) => return result,
         Err(limit) => limit,
     };
-    let last = timeout(PACE, cluster.policies().stage(stage)).await.ok().and_then(Result::ok);
+    let last = timeout(PACE, cluster.stage(stage)).await.ok().and_then(Result::ok);
     let ready = last.as_ref().and_then(|it| condition(conditions(it), READY)).filter(|it| it.status != "True");
     let cause = ready.map(|it| format!("; {}", it.message)).unwrap_or_default();
     Err(Failure::TimedOut(format!(
@@ -63,7 +63,7 @@ async fn look(
     vector: &str,
     is_watched: &mut bool,
 ) -> Result<Option<String>, Failure> {
-    let stage = cluster.policies().stage(name).await?;
+    let stage = cluster.stage(name).await?;
     let (is_serving, is_proven) = (is_serving(&stage, vector), is_proven(&stage, vector));
     if let Some(open) = open_return(&stage).filter(|_| is_serving) {
         if open.reason == ReturnReason::ReturnFailed.as_str() {
@@ -92,7 +92,7 @@ async fn look(
     if let Some(stalled) = stalled_in_place(&stage) {
         return Err(Failure::Unsuccessful(format!("{name}: {stalled}")));
     }
-    let gates = cluster.policies().gates(name).await?;
+    let gates = cluster.project().gates(name.into()).await?;
     Ok(Some(match (gates.rollout.filter(|rollout| rollout.vector == vector), gates.holding_traffic.first()) {
         (Some(rollout), _) if rollout.failure.is_some() => {
             let answering = stage.answering().join(" or ");

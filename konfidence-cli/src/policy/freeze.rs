@@ -1,19 +1,19 @@
 //! `konfidence freeze`, `unfreeze` and `lift`. Each returns when the controller has acted.
 
 use clap::Args;
+use konfidence_sdk::Timestamp;
 use konfidence_sdk::clock::{after, parse_duration};
-use konfidence_sdk::policy::{GateKind, freeze_environment};
-use konfidence_sdk::project::versions::internal::is_read_only;
-use konfidence_sdk::project::versions::{State, VersionTable};
+use konfidence_sdk::policy::{StageName, freeze_environment};
+use konfidence_sdk::project::Request;
 use konfidence_sdk::store::Key;
-use konfidence_types::policy::{ENFORCED, PolicyTarget, StagePolicy};
+use konfidence_types::policy::{ENFORCED, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
 use kube::ResourceExt;
 
 use super::{Subject, for_gatekeepers};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
-use crate::format::complain;
+use crate::format::warn;
 use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::name;
@@ -46,7 +46,7 @@ pub(crate) struct Freeze {
 
     /// End the freeze automatically after this time, such as 2h or 7d [default: the freeze lasts until you run `konfidence
     /// unfreeze`]
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = positive_duration)]
     duration: Option<GoDuration>,
 
     #[command(flatten)]
@@ -56,39 +56,37 @@ pub(crate) struct Freeze {
 impl Freeze {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.app.locate(&mut self.place)?;
-        if self.duration == Some(GoDuration::ZERO) {
-            return Err(Failure::Usage("--for 0s would freeze nothing: give a longer time, or leave it out".into()));
-        }
         let cluster = self.result.cluster.connect().await?;
-        let by = cluster.caller().await?;
-        let until = self.duration.map(|it| after(cluster.clock.now(), it.as_signed_duration()));
-        let message = format!(
-            "{} is frozen until {}",
-            describe(&self.place),
-            until.map_or("further notice".into(), |it| format!("{it:.0}"))
-        );
-        if let Some(target) = target(&cluster, &self.place).await? {
-            let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await;
-            let policy = policy.map_err(|refusal| for_gatekeepers("freeze a stage", refusal))?;
-            for (name, stage) in cluster.policies().stages(&cluster.namespace).await? {
-                if target.covers(&name.landscape, &name.name) && is_read_only(&stage) {
-                    complain(format!("warning: another updater writes {name}, and a freeze does not stop that one"));
-                }
-            }
-            for it in cluster.policies().overview(&cluster.namespace).await? {
-                if target.covers(&it.stage.landscape, &it.stage.name)
-                    && it.rollout.is_some_and(|it| it.traffic > 0 && !it.is_watched)
-                {
-                    complain(format!(
-                        "warning: the rollout in {0} goes on; `konfidence abort stage/{0} -n {1}` ends it",
-                        it.stage, cluster.namespace
-                    ));
-                }
-            }
-            return self.result.report(&settled(&cluster, &policy).await?, message);
+        let message = |until: Option<Timestamp>| {
+            let end = until.map_or("further notice".into(), |until| format!("{until:.0}"));
+            format!("{} is frozen until {end}", describe(&self.place))
+        };
+        if self.place.kind == Kind::Environments {
+            let (key, by) = (Key::new(&cluster.namespace, &self.place.name), cluster.caller().await?);
+            let until = self.duration.map(|duration| after(cluster.clock.now(), duration.as_signed_duration()));
+            let environment = freeze_environment(&cluster.store, &key, Some((&by, &self.reason, until))).await?;
+            return self.result.report(&*environment, message(until));
         }
-        let key = Key::new(&cluster.namespace, &self.place.name);
-        self.result.report(&*freeze_environment(&cluster.store, &key, Some((&by, &self.reason, until))).await?, message)
+        let stage = stage_of(&cluster, &self.place).await?;
+        let request = Request::from(cluster.author().await?).comment(&self.reason);
+        let request = self.duration.into_iter().fold(request, Request::lasting);
+        let freezing = cluster.in_project(async |project| match &stage {
+            Some(stage) => project.freeze(stage.into(), &request).await,
+            None => project.freeze_landscape(&self.place.name, &request).await,
+        });
+        let frozen = freezing.await.map_err(|error| for_gatekeepers("freeze a stage", error))?;
+        warn(&frozen.warnings);
+        let until = frozen.object.spec.gates.iter().find_map(|gate| Some(gate.freeze.as_ref()?.until.as_ref()?.0));
+        self.result.report(&settled(&cluster, &frozen.object).await?, message(until))
+    }
+}
+
+fn positive_duration(text: &str) -> Result<GoDuration, String> {
+    match parse_duration(text) {
+        Ok(duration) if duration == GoDuration::ZERO => {
+            Err("that would freeze nothing: give a longer time, or leave it out".into())
+        }
+        parsed => parsed,
     }
 }
 
@@ -114,43 +112,20 @@ impl Unfreeze {
             self.result.cluster.connect().await?,
             format!("the emergency stop of {} has ended", describe(&self.place)),
         );
-        match target(&cluster, &self.place).await? {
-            Some(target) => {
-                // The versions are read first, because their releases may start at once.
-                let waiting = cluster.in_project(async |project| project.versions().await).await.ok().flatten();
-                let policy = cluster.policies().unfreeze(&cluster.namespace, &target, &cluster.caller().await?).await;
-                let policy = policy.map_err(|refusal| for_gatekeepers("end a freeze", refusal))?;
-                for it in cluster.policies().overview(&cluster.namespace).await? {
-                    let others = it.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
-                    for gate in others.filter(|_| target.covers(&it.stage.landscape, &it.stage.name)) {
-                        complain(format!("warning: by policy {}, {} is still {}", gate.policy, it.stage, gate.message));
-                    }
-                }
-                waiting.iter().flat_map(|table| behind_gates(table, &target)).for_each(complain);
-                self.result.report(&settled(&cluster, &policy).await?, message)
-            }
-            None => self.result.report(
-                &*freeze_environment(&cluster.store, &Key::new(&cluster.namespace, &self.place.name), None).await?,
-                message,
-            ),
+        if self.place.kind == Kind::Environments {
+            let key = Key::new(&cluster.namespace, &self.place.name);
+            return self.result.report(&*freeze_environment(&cluster.store, &key, None).await?, message);
         }
+        let stage = stage_of(&cluster, &self.place).await?;
+        let request = Request::from(cluster.author().await?);
+        let ending = cluster.in_project(async |project| match &stage {
+            Some(stage) => project.unfreeze(stage.into(), &request).await,
+            None => project.unfreeze_landscape(&self.place.name, &request).await,
+        });
+        let ended = ending.await.map_err(|error| for_gatekeepers("end a freeze", error))?;
+        warn(&ended.warnings);
+        self.result.report(&settled(&cluster, &ended.object).await?, message)
     }
-}
-
-/// Returns a line about each version that waits for no person, but for the gates of `target` or for its source.
-fn behind_gates(table: &VersionTable, target: &PolicyTarget) -> Vec<String> {
-    let mut lines = Vec::new();
-    for row in &table.rows {
-        let cells = table.stages.iter().zip(&row.cells).filter_map(|(stage, cell)| Some((stage, cell.as_ref()?)));
-        for (stage, cell) in cells.filter(|(stage, cell)| target.covers(stage, &cell.stage_name)) {
-            let waiting =
-                cell.next.iter().filter(|next| matches!(next.state, State::WaitsForGates | State::WaitsForSource));
-            lines.extend(waiting.map(|next| {
-                format!("{} {} now goes to {stage}, unless another gate holds it", row.name, next.version)
-            }));
-        }
-    }
-    lines
 }
 
 /// A policy: remove it, so that its gates no longer block promotions
@@ -170,19 +145,12 @@ pub(crate) struct Lift {
 impl Lift {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.result.cluster.connect().await?;
-        let key = Key::new(&cluster.namespace, &self.policy.name);
-        let before = cluster.policies().overview(&cluster.namespace).await?;
-        let policy = cluster.policies().lift(&key, &cluster.caller().await?).await;
-        let policy = policy.map_err(|refusal| for_gatekeepers("lift a policy", refusal))?;
-        for it in before.iter().filter(|it| it.policies.contains(&self.policy.name)) {
-            if it.rollout.as_ref().is_some_and(|rollout| rollout.failure.is_none()) {
-                complain(format!(
-                    "warning: the rollout in {0} keeps its steps and checks; `konfidence abort stage/{0} -n {1}` ends it",
-                    it.stage, cluster.namespace
-                ));
-            }
-        }
-        self.result.report(&settled(&cluster, &policy).await?, format!("policy {key} is lifted and deleted"))
+        let (name, request) = (&self.policy.name, Request::from(cluster.author().await?));
+        let lifted = cluster.in_project(async |project| project.lift(name, &request).await).await;
+        let lifted = lifted.map_err(|error| for_gatekeepers("lift a policy", error))?;
+        warn(&lifted.warnings);
+        let message = format!("policy {}/{name} is lifted and deleted", cluster.namespace);
+        self.result.report(&settled(&cluster, &lifted.object).await?, message)
     }
 }
 
@@ -191,13 +159,9 @@ fn describe(place: &Subject) -> String {
     format!("{} {landscape}{}", place.kind.entry().noun, place.name)
 }
 
-/// Returns `None` for an Environment.
-async fn target(cluster: &Cluster, place: &Subject) -> Result<Option<PolicyTarget>, Failure> {
-    Ok(match place.kind {
-        Kind::Environments => None,
-        Kind::Landscapes => Some(PolicyTarget::new(&place.name, Vec::new())),
-        _ => Some(place.stage(cluster).await.map(|stage| PolicyTarget::new(stage.landscape, vec![stage.name]))?),
-    })
+/// Returns `None` for a whole landscape.
+async fn stage_of(cluster: &Cluster, place: &Subject) -> Result<Option<StageName>, Failure> {
+    if place.kind == Kind::Landscapes { Ok(None) } else { place.stage(cluster).await.map(Some) }
 }
 
 /// Waits until `written` is enforced or, if it is lifted, gone. Returns its last state.

@@ -7,8 +7,8 @@ mod rollback;
 mod rollout;
 
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::project::Endorsed;
 use konfidence_sdk::project::versions::internal::LandscapeStage;
+use konfidence_sdk::project::{Endorsed, ProjectError};
 use konfidence_sdk::promotion::{conditions_of, gate_is_open, needs_approval};
 use konfidence_sdk::store::StoreError;
 use kube::ResourceExt;
@@ -24,14 +24,14 @@ use crate::kind::Kind;
 use crate::name;
 
 /// Converts a refusal of `deed`, which is for gatekeepers. The API server's own message does not say so.
-fn for_gatekeepers(deed: &str, refusal: konfidence_sdk::policy::Refusal) -> Failure {
-    match &refusal {
-        konfidence_sdk::policy::Refusal::Store(StoreError::Forbidden { object, .. })
+fn for_gatekeepers(deed: &str, error: ProjectError) -> Failure {
+    match &error {
+        ProjectError::Store(StoreError::Forbidden { object, .. })
             if ["GateRecord", "StagePolicy"].contains(&&*object.kind) =>
         {
             Failure::Refused(format!("you may not {deed}; {}", crate::failure::needs_role("gatekeeper")))
         }
-        _ => refusal.into(),
+        _ => error.into(),
     }
 }
 
@@ -69,7 +69,7 @@ impl Subject {
         if let Some(landscape) = &self.landscape {
             return Ok(StageName::new(project, landscape, name));
         }
-        let stages = cluster.policies().stages(project).await.map_err(|error| cluster.read_failure(error))?;
+        let stages = cluster.project().stages().await.map_err(|error| cluster.read_failure(error))?;
         let is_app = stages.iter().any(|(own, stage)| {
             own.name == *name && LandscapeStage::new(&own.landscape, stage.clone()).app().is_some()
         });

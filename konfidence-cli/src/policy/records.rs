@@ -7,19 +7,19 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::event::NoEvents;
-use konfidence_sdk::indexes::CONFIGS_BY_TARGET;
 use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::policy::OverrideFor;
 use konfidence_sdk::policy::{CheckReport, StageName, Verifications};
+use konfidence_sdk::project::{Place, ProjectError, Recorded, Request};
 use konfidence_sdk::promotion::is_version;
-use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::policy::GateRecord;
 use konfidence_types::{GoDuration, VectorPromotion};
 
 use super::{Subject, for_gatekeepers};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
-use crate::format::complain;
-use crate::git::naming::{AppArgs, vector_of};
+use crate::format::{complain, warn};
+use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
@@ -62,31 +62,6 @@ pub(crate) struct Override {
 }
 
 impl Override {
-    /// With `--to`, makes the subject the rollback or the newest promotion that waits with the version. Without one, it stays the app's Stage.
-    async fn choose_candidate(&mut self, cluster: &Cluster) -> Result<(), Failure> {
-        let Some(stage) = &self.app.to else { return Ok(()) };
-        let app = &self.subject.name;
-        let waiting = cluster.in_project(async |project| project.candidates(app, stage).await).await?;
-        // The candidates wait behind a rollback that has started, so that is what the user means.
-        let started = cluster.in_project(async |project| project.uncommitted(app, stage).await).await?;
-        let has_rollback = waiting.iter().any(|review| review.rollback.is_some());
-        let waiting: Vec<_> =
-            started.into_iter().filter(|it| it.rollback.is_some() && !has_rollback).chain(waiting).collect();
-        if let Some(version) = &mut self.vector {
-            *version = match waiting.iter().find(|review| review.version == *version) {
-                Some(review) => review.vector.clone(),
-                None => vector_of(cluster, app, None, version).await?,
-            };
-        }
-        if let Some(review) =
-            waiting.into_iter().find(|review| self.vector.as_ref().is_none_or(|own| *own == review.vector))
-        {
-            self.subject = Subject { kind: Kind::Promotions, name: review.promotion, landscape: None };
-            self.vector = None;
-        }
-        Ok(())
-    }
-
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.app.locate(&mut self.subject)?;
         if self.vector.is_some() && self.subject.kind != Kind::Stages {
@@ -94,7 +69,6 @@ impl Override {
             return Err(Failure::Usage(message));
         }
         let cluster = self.result.cluster.connect().await?;
-        self.choose_candidate(&cluster).await?;
         let (stage, promotion) = if self.subject.kind == Kind::Stages {
             (self.subject.stage(&cluster).await?, None)
         } else {
@@ -103,40 +77,48 @@ impl Override {
             let found = found.ok_or_else(|| {
                 Failure::NotFound(format!("promotion {key} does not exist: check name and namespace"))
             })?;
-            (StageName::target_of(&found), Some(found))
+            (StageName::target_of(&found), Some(&*self.subject.name))
         };
-        // The SDK refuses such an override of the steps.
-        if promotion.is_none() && self.vector.is_none() && !self.gates.iter().any(|gate| gate == "steps") {
-            warn_of_newer_vector(&cluster, &stage).await?;
+        let author = cluster.author().await?;
+        let request = Request::from(author.clone()).comment(&self.reason).lasting(self.duration);
+        let request = self.vector.iter().fold(request, Request::reviewed);
+        // The override acts within a second, so a person gets time to cancel it. A question would block a script that has a terminal.
+        let mut shown = Vec::new();
+        if std::io::stderr().is_terminal()
+            && let Ok(rehearsed) = self.call(&cluster, &stage, promotion, &request.clone().dry_run(true)).await
+            && !rehearsed.warnings.is_empty()
+        {
+            shown = rehearsed.warnings;
+            warn(&shown);
+            complain(format!("the override is made in {} seconds, unless you press Ctrl-C", TIME_TO_CANCEL.as_secs()));
+            tokio::time::sleep(TIME_TO_CANCEL).await;
         }
-        let Self { gates, duration, reason, .. } = &self;
-        let overriding = cluster.act(async |author, _, policies| {
-            let subject = match (&self.vector, &promotion) {
-                (None, Some(promotion)) => OverrideFor::Promotion(promotion),
-                (vector, _) => OverrideFor::Stage(vector.as_deref()),
-            };
-            let record = policies.override_gates(&stage, subject, gates, *duration, author, reason).await;
-            record.map_err(|refusal| for_gatekeepers("override this gate", refusal))
-        });
-        let (record, by) = overriding.await?;
-        self.result.report(
-            &*record,
-            format!("{by} overrides {} of {stage} for vector {}", self.gates.join(", "), record.spec.vector),
-        )
+        let done = self.call(&cluster, &stage, promotion, &request).await;
+        let done = done.map_err(|error| for_gatekeepers("override this gate", error))?;
+        if done.warnings != shown {
+            warn(&done.warnings);
+        }
+        let (gates, record) = (self.gates.join(", "), &done.object.spec);
+        let message = format!("{} overrides {gates} of {} for vector {}", author.name, record.stage, record.vector);
+        self.result.report(&*done.object, message)
     }
-}
 
-/// Warns if a newer vector waits behind the one that an override of `stage` lets through (D104).
-///
-/// The override acts within a second, so a person gets time to cancel it. A question would block a script that has a terminal.
-async fn warn_of_newer_vector(cluster: &Cluster, stage: &StageName) -> Result<(), Failure> {
-    let Some(warning) = cluster.policies().override_warning(stage).await? else { return Ok(()) };
-    complain(format!("warning: {warning}; `--vector VERSION` says which one you mean"));
-    if std::io::stderr().is_terminal() {
-        complain(format!("the override is made in {} seconds, unless you press Ctrl-C", TIME_TO_CANCEL.as_secs()));
-        tokio::time::sleep(TIME_TO_CANCEL).await;
+    async fn call(
+        &self,
+        cluster: &Cluster,
+        stage: &StageName,
+        promotion: Option<&str>,
+        request: &Request,
+    ) -> Result<Recorded<GateRecord>, ProjectError> {
+        let overriding = cluster.in_project(async |project| {
+            if self.app.to.is_some() {
+                project.override_version(stage.into(), &self.gates, request).await
+            } else {
+                project.override_gates(stage.into(), promotion, &self.gates, request).await
+            }
+        });
+        overriding.await
     }
-    Ok(())
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -180,40 +162,29 @@ impl Report {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         self.app.locate(&mut self.subject)?;
         let (cluster, passed) = (self.result.cluster.connect().await?, self.verdict == Verdict::Passed);
-        if self.app.to.is_some() {
-            self.vector = vector_of(&cluster, &self.subject.name, None, &self.vector).await?;
-        }
-        let report =
-            |vector: &str| CheckReport::new(&self.name, vector, passed, self.comment.as_deref().unwrap_or_default());
-        let reporting = cluster.act(async |author, _, policies| {
-            if self.subject.kind == Kind::Orders {
-                let checks = Reconciler::over(
-                    Verifications::default(),
-                    cluster.store.clone(),
-                    cluster.clock.clone(),
-                    Arc::new(NoEvents),
-                );
-                return Ok(checks
-                    .report(&Key::new(&cluster.namespace, &self.subject.name), &report(&self.vector), author)
-                    .await?);
+        let (vector, comment) = (&self.vector, self.comment.as_deref().unwrap_or_default());
+        let record = if self.subject.kind == Kind::Orders {
+            let (store, clock) = (cluster.store.clone(), cluster.clock.clone());
+            let checks = Reconciler::over(Verifications::default(), store, clock, Arc::new(NoEvents));
+            let order = Key::new(&cluster.namespace, &self.subject.name);
+            let report = CheckReport::new(&self.name, vector, passed, comment);
+            Box::pin(checks.report(&order, &report, &cluster.author().await?)).await?
+        } else {
+            let is_tag = self.app.to.is_some() && !vector.contains(['/', '=']);
+            if !is_tag && !is_version(vector) {
+                name::vector(vector).map_err(|why| Failure::Usage(format!("--vector {vector}: {why}")))?;
             }
             let stage = self.subject.stage(&cluster).await?;
-            Ok(policies.report(&stage, &report(&whole_vector(&cluster, &stage, &self.vector).await?), author).await?)
-        });
-        let (record, by) = reporting.await?;
-        let verdict = if passed { "passed" } else { "failed" };
-        self.result.report(
-            &*record,
-            format!("{by} reports that {} has {verdict} {} of {}", record.spec.vector, self.name, record.spec.stage),
-        )
-    }
-}
-
-async fn whole_vector(cluster: &Cluster, stage: &StageName, text: &str) -> Result<String, Failure> {
-    let configs =
-        cluster.store.list(&Query::within(&stage.project).by(CONFIGS_BY_TARGET, stage.to_string())).await?.items;
-    match configs.first().filter(|_| is_version(text)) {
-        Some(config) => Ok(cluster.promotions().resolve_vector(&Key::of(&**config), text).await?.vector),
-        None => name::vector(text).map_err(|why| Failure::Usage(format!("--vector {text}: {why}"))),
+            let reporting = cluster.decide(comment, async |project, request| {
+                project.report(Place::from(&stage), &self.name, vector, passed, &request).await
+            });
+            let (done, _) = reporting.await?;
+            warn(&done.warnings);
+            done.object
+        };
+        let (verdict, spec) = (if passed { "passed" } else { "failed" }, &record.spec);
+        let message =
+            format!("{} reports that {} has {verdict} {} of {}", spec.author.name, spec.vector, self.name, spec.stage);
+        self.result.report(&*record, message)
     }
 }

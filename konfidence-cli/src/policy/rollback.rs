@@ -7,12 +7,12 @@ use futures::future::join_all;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
 use konfidence_sdk::project::versions::internal::{LandscapeStage, is_on_its_way, is_read_only};
-use konfidence_sdk::project::{Endorsed, Request};
-use konfidence_sdk::promotion::{Refusal, RollbackRequest};
+use konfidence_sdk::project::{Endorsed, Place, ProjectError, Request};
+use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::Key;
 use konfidence_types::delivery::condition_type::RETURNED;
 use konfidence_types::deployer::DeployerReason::ReturnFailed;
-use konfidence_types::{Stage, TargetRef, condition};
+use konfidence_types::{Stage, condition};
 
 use super::{Subject, remarks};
 use crate::agents::anchored;
@@ -20,7 +20,6 @@ use crate::application::has_application;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
-use crate::git::naming::vector_of;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, Reported};
 use crate::{git, name};
@@ -86,7 +85,7 @@ impl Rollback {
         self.outcome.report_with(&cluster, &promotion, message, &remarks).await?;
         hold.map_or(Ok(()), Err)?;
         // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
-        let written = cluster.policies().stage(&stage).await?;
+        let written = cluster.stage(&stage).await?;
         if !has_rollout(&written)
             && !has_application(&written)
             && written.status.as_ref().is_some_and(|it| it.active.is_some())
@@ -121,7 +120,7 @@ impl Rollback {
     }
 
     async fn roll_back(&self, cluster: &Cluster, stage: &StageName, to: &str) -> Result<Reported, Failure> {
-        let before = cluster.policies().stage(stage).await?;
+        let before = cluster.stage(stage).await?;
         warn_of_failed_return(&before, to);
         Box::pin(crate::application::warn_of_stores(cluster, stage, to)).await;
 
@@ -149,7 +148,7 @@ impl Rollback {
     async fn request(&self, cluster: &Cluster, stage: &StageName, from: Option<&str>) -> Result<Endorsed, Failure> {
         let rolling = cluster.decide(&self.reason, async |project, request| {
             let request = from.into_iter().fold(request, Request::reviewed);
-            project.roll_back(&stage.landscape, &stage.name, self.to.as_deref(), &request).await
+            project.roll_back(stage.into(), self.to.as_deref(), &request).await
         });
         Ok(rolling.await?.0)
     }
@@ -158,12 +157,12 @@ impl Rollback {
     async fn resolve_app(&mut self, cluster: &Cluster, subject: &mut Subject) -> Result<(), Failure> {
         if let (None, Some(to)) = (&subject.landscape, self.to.clone())
             && name::object(&to).is_ok()
-            && let Ok(stage) = cluster.policies().stage(&StageName::new(&cluster.namespace, &to, &subject.name)).await
+            && let Ok(stage) = cluster.stage(&StageName::new(&cluster.namespace, &to, &subject.name)).await
             && LandscapeStage::new(&to, stage).app().is_some()
         {
             subject.landscape = self.to.take();
             for version in [&mut self.version, &mut self.from].into_iter().flatten() {
-                *version = vector_of(cluster, &subject.name, Some(&to), version).await?;
+                *version = cluster.project().app_vector(&subject.name, Some(&to), version).await?;
             }
         }
         if let (Some(to), Some(_)) = (&self.to, &self.version) {
@@ -178,18 +177,18 @@ impl Rollback {
 
     /// Returns the Stage, and the vector that it would go back to.
     async fn target(&self, cluster: &Cluster, subject: &Subject) -> Result<(StageName, String), Failure> {
-        let mut request = RollbackRequest::default();
-        request.from.clone_from(&self.from);
-        request.to.clone_from(&self.to);
         let stage = subject.stage(cluster).await?;
-        let target = TargetRef::stage(&stage.landscape, &stage.name);
         // A read-only Stage may have no earlier vector either, which is the less useful answer.
-        if cluster.policies().stage(&stage).await.is_ok_and(|stored| is_read_only(&stored)) {
+        if cluster.stage(&stage).await.is_ok_and(|stored| is_read_only(&stored)) {
             return Ok((stage, String::new()));
         }
-        let find = async || cluster.promotions().rollback_target(&stage.project, &target, &request).await;
+        // This only reads, so it needs no user.
+        let request = self.from.iter().fold(Request::by(""), Request::reviewed);
+        let find = async || cluster.project().rollback_target(Place::from(&stage), self.to.as_deref(), &request).await;
         let to = match find().await {
-            Err(Refusal::CannotRollBack { .. }) if git::rollback::has_just_merged(cluster, &stage).await => {
+            Err(ProjectError::Promotion(Refusal::CannotRollBack { .. }))
+                if git::rollback::has_just_merged(cluster, &stage).await =>
+            {
                 find().await?
             }
             found => found?,

@@ -4,18 +4,16 @@ use std::time::Duration;
 
 use clap::Args;
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::project::Request;
 use konfidence_sdk::project::versions::internal::is_through_git;
+use konfidence_sdk::project::{Place, Recorded, Request};
 use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::ReleaseStep;
-use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
 use konfidence_types::{Stage, StageReason, condition};
 
 use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
-use crate::format::complain;
+use crate::format::warn;
 use crate::git::naming::AppArgs;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
@@ -48,8 +46,10 @@ impl Pause {
         self.app.locate(&mut self.stage)?;
         let cluster = self.result.cluster.connect().await?;
         let (stage, reason) = (self.stage.stage(&cluster).await?, self.reason.as_deref().unwrap_or_default());
-        let (done, _) =
-            cluster.act(async |author, _, policies| Ok(policies.pause_rollout(&stage, author, reason).await?)).await?;
+        let (done, _) = cluster
+            .decide(reason, async |project, request| project.pause_rollout(Place::from(&stage), &request).await)
+            .await?;
+        warn(&done.warnings);
         wording::adopt(&cluster).await;
         let change = if done.changed { "is paused" } else { "was paused already" };
         self.result.report(&*done.object, format!("the rollout of {} in {stage} {change}", done.object.spec.vector))
@@ -83,14 +83,20 @@ impl Continue {
         self.app.locate(&mut self.stage)?;
         let cluster = self.outcome.result.cluster.connect().await?;
         let stage = self.stage.stage(&cluster).await?;
-        let rollout =
-            cluster.policies().gates(&stage).await?.rollout.filter(|it| self.step.is_none_or(|step| step == it.step));
+        let rollout = cluster
+            .project()
+            .gates(Place::from(&stage))
+            .await?
+            .rollout
+            .filter(|it| self.step.is_none_or(|step| step == it.step));
         let (attempt, step, pause) = rollout.map(|it| (it.attempt, it.step, it.pause)).unwrap_or_default();
         let deed = pause.map_or_else(|| format!("approves step {step}"), |_| "resumes the rollout".into());
         let comment = self.comment.as_deref().unwrap_or_default();
-        let (record, by) = cluster
-            .act(async |author, _, policies| Ok(policies.continue_rollout(&stage, &attempt, author, comment).await?))
-            .await?;
+        let continuing = cluster.decide(comment, async |project, request| {
+            project.continue_rollout(Place::from(&stage), Some(&attempt), &request).await
+        });
+        let (Recorded { object: record, warnings, .. }, by) = continuing.await?;
+        warn(&warnings);
         wording::adopt(&cluster).await;
         self.outcome.result.report(&*record, format!("{by} {deed} of {} in {stage}", record.spec.vector))?;
         self.outcome.follow(&cluster, &stage, &record.spec.vector).await
@@ -128,7 +134,7 @@ impl Abort {
         let cluster = self.result.cluster.connect().await?;
         let stage = self.stage.stage(&cluster).await?;
         let (done, _) = cluster
-            .decide(&self.reason, async |project, request| project.abort(&stage.landscape, &stage.name, &request).await)
+            .decide(&self.reason, async |project, request| project.abort(Place::from(&stage), &request).await)
             .await?;
         wording::adopt(&cluster).await;
         let change = if done.changed { "is aborted" } else { "was aborted already" };
@@ -136,9 +142,7 @@ impl Abort {
         if condition(conditions, CONNECTED).is_some() {
             until_agent_confirms(&cluster, &stage, &done.object).await?;
         }
-        if condition(conditions, SIDE_BY_SIDE).is_some_and(|it| it.reason == ReleaseStep::Settling.as_str()) {
-            complain("warning: the application's own Services may have moved to it, and have to move back");
-        }
+        warn(&done.warnings);
         self.result.report(&*done.object, format!("the rollout of {} in {stage} {change}", done.object.spec.vector))
     }
 }
@@ -149,7 +153,7 @@ async fn until_agent_confirms(cluster: &Cluster, name: &StageName, aborted: &Sta
         |why: &str| format!("the abort is stored, and takes effect only when the agent acts on it: {why}");
     let confirmation = async {
         loop {
-            let stage = cluster.policies().stage(name).await?;
+            let stage = cluster.stage(name).await?;
             let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
             let ready = condition(conditions, READY).filter(|it| it.observed_generation == stage.metadata.generation);
             let has_ended = ready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str());
@@ -176,9 +180,9 @@ pub(crate) async fn retry(
     outcome: &OutcomeArgs,
 ) -> Result<(), Failure> {
     let stage = stage.stage(cluster).await?;
-    let before = cluster.policies().stage(&stage).await?;
+    let before = cluster.stage(&stage).await?;
     let retrying = cluster.decide("", async |project, request| {
-        project.retry_stage(&stage.landscape, &stage.name, &hash.into_iter().fold(request, Request::accepting)).await
+        project.retry_stage(Place::from(&stage), &hash.into_iter().fold(request, Request::accepting)).await
     });
     let (retried, by) = retrying.await?;
     wording::adopt(cluster).await;

@@ -4,6 +4,7 @@ mod application;
 mod connection;
 mod outgoing;
 mod policies;
+mod warnings;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

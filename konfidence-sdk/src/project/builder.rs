@@ -93,20 +93,18 @@ impl ProjectBuilder {
         for template in self.templates {
             create_in(&store, &self.name, template).await?;
         }
-        let mut namespaces = BTreeMap::new();
         for (landscape, stages) in self.landscapes {
             let key = create_in(&store, &self.name, Landscape::new(&landscape, LandscapeSpec::default())).await?;
             let namespace = managed_namespace(&store, key).await?;
             for stage in stages {
                 create_in(&store, &namespace, Stage::new(&stage, StageSpec::default())).await?;
             }
-            namespaces.insert(landscape, namespace);
         }
         // Configs come last, so that a runner which already watches the store finds their sources and targets.
         for config in self.configs {
             create_in(&store, &self.name, config).await?;
         }
-        Ok(Project { namespaces, ..Project::open(store, self.name) })
+        Ok(Project::open(store, self.name))
     }
 }
 

@@ -5,23 +5,17 @@ use std::sync::Arc;
 use konfidence_sdk_core::internal::marks::apps::{APP, InGit};
 use konfidence_sdk_core::internal::marks::{GATED, MARK, Marked};
 use konfidence_sdk_core::internal::vector_version::is_called;
-use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 #[cfg(feature = "policy")]
-use {
-    crate::kernel::Edited,
-    crate::policy::{Policies, StageName},
-    konfidence_sdk_core::internal::marks::{is_active, ledger::Ledger, rollbacks::ROLLBACK_STARTED},
-    konfidence_sdk_core::release::eligibility::consent::version_of,
-    konfidence_types::Stage,
-};
+use konfidence_sdk_core::policy::{Policies, StageName, internal::accept_findings};
+use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 
 use super::guards::{Risk, require};
 use super::rehearsal::Rehearsal;
 use super::releases::Releases;
-use super::{Endorsed, Ports, Project, ProjectError, ReleaseStore, Request};
+use super::{Endorsed, Place, Ports, Project, ProjectError, ReleaseStore, Request};
 use crate::event::NoEvents;
 use crate::kernel::Reconciler;
-use crate::promotion::{Overview, Promotions, Refusal, RollbackRequest, is_version, split_vector};
+use crate::promotion::{Promotions, Refusal, is_version, split_vector};
 use crate::store::Key;
 
 /// The domains of one operation, over the same objects. It is not generic, so the rules are compiled once.
@@ -34,27 +28,6 @@ pub(super) struct Entry<'a> {
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
     pub(super) fn entry(&self, is_dry_run: bool) -> Entry<'_> {
         Entry::new(&self.name, Arc::new(self.store.clone()), self.ports.clone(), is_dry_run)
-    }
-
-    /// Returns the project's status: the vector of each Stage, and the promotions that are waiting.
-    ///
-    /// Call [`Overview::awaiting_approval`] on the result to list the promotions that need approval.
-    ///
-    /// # Errors
-    /// [`ProjectError::Store`] if a read fails. Missing RBAC permissions and a project without any objects are not
-    /// errors: both are reported in [`Overview::problems`].
-    pub async fn status(&self) -> Result<Overview, ProjectError> {
-        let mut overview = self.entry(false).promotions().overview(&self.name).await?;
-        // Neither of these may look like a project in which nothing waits.
-        let flows = overview.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.flows);
-        for flow in flows {
-            let denials = flow.waits.iter().filter(|wait| wait.reason == "Forbidden");
-            overview.problems.extend(denials.map(|wait| format!("config {}: {}", flow.config, wait.text)));
-        }
-        if overview.chains.is_empty() {
-            overview.problems.push(format!("project {} has no template, config or Stage: check its name", self.name));
-        }
-        Ok(overview)
     }
 
     /// Approves the promotion named `promotion`. If a gate counts votes, the approval also counts as the user's vote.
@@ -127,50 +100,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// permission to approve or override is not an error: the result then shows what the promotion still waits for.
     pub async fn roll_back(
         &self,
-        landscape: &str,
-        stage: &str,
+        place: Place<'_>,
         to: Option<&str>,
         request: &Request,
     ) -> Result<Endorsed, ProjectError> {
-        Box::pin(self.entry(request.is_dry_run).roll_back(&TargetRef::stage(landscape, stage), to, request)).await
-    }
-
-    /// Aborts the rollout that is in progress in a Stage, so that the Stage returns to its active vector.
-    ///
-    /// The comment in `request` is recorded as the reason for the abort.
-    ///
-    /// # Errors
-    /// [`ProjectError::Policy`] if no rollout is in progress, or if `request` has no comment.
-    #[cfg(feature = "policy")]
-    pub async fn abort(&self, landscape: &str, stage: &str, request: &Request) -> Result<Edited<Stage>, ProjectError> {
-        let (policies, stage) =
-            (self.entry(request.is_dry_run).policies(), StageName::new(&self.name, landscape, stage));
-        Ok(Box::pin(policies.abort(&stage, request.reviewed.as_deref(), &request.author.name, &request.comment))
-            .await?)
-    }
-
-    /// Restarts a Stage's aborted rollout, or reruns the Stage's failed hook (a Job that runs as part of a release).
-    ///
-    /// Through git, it also promotes the version again that the Stage has just rolled back.
-    ///
-    /// # Errors
-    /// [`ProjectError::Policy`] if the Stage has neither an aborted rollout nor a failed hook, or if the Stage is still
-    /// rolling back to its active vector.
-    #[cfg(feature = "policy")]
-    pub async fn retry_stage(
-        &self,
-        landscape: &str,
-        stage: &str,
-        request: &Request,
-    ) -> Result<Arc<Stage>, ProjectError> {
-        let entry = self.entry(request.is_dry_run);
-        let (policies, stage) = (entry.policies(), StageName::new(&self.name, landscape, stage));
-        let stored = policies.stage(&stage).await?;
-        if Box::pin(entry.retry_failed_version(&stored, request)).await? {
-            return Ok(stored);
-        }
-        let (vector, user) = (request.reviewed.as_deref(), &request.author.name);
-        Ok(Box::pin(policies.retry_rollout(&stage, vector, request.accepted.as_deref(), user)).await?)
+        let target = TargetRef::stage(place.landscape, place.name);
+        Box::pin(self.entry(request.is_dry_run).roll_back(&target, to, request)).await
     }
 }
 
@@ -204,7 +139,7 @@ impl<'a> Entry<'a> {
     }
 
     /// Returns the key of the promotion `name`, unless that has another vector than the reviewed one.
-    async fn reviewed(&self, name: &str, request: &Request) -> Result<Key<VectorPromotion>, ProjectError> {
+    pub(super) async fn reviewed(&self, name: &str, request: &Request) -> Result<Key<VectorPromotion>, ProjectError> {
         let key = Key::<VectorPromotion>::new(self.project, name);
         if let Some(reviewed) = request.reviewed.as_deref()
             && let Some(promotion) = self.store.get_live(&key).await?
@@ -243,7 +178,7 @@ impl<'a> Entry<'a> {
             && (endorsed.is_ok() || is_approved_by(&endorsed, &author.name))
         {
             let stage = StageName::target_of(&promotion);
-            releases.policies.accept_findings(&stage, &promotion.spec.vector, hash, &author.name).await?;
+            accept_findings(releases.policies, &stage, &promotion.spec.vector, hash, &author.name).await?;
         }
         let endorsed = Endorsed { warnings: risks.into_iter().map(|risk| risk.statement).collect(), ..endorsed? };
         refusal.filter(|_| endorsed.changed).map_or(Ok(endorsed), Err)
@@ -285,25 +220,6 @@ impl<'a> Entry<'a> {
         Risk::refusal(&self.risks(promotion, false).await?, &Key::of(promotion), comment).map_or(Ok(()), Err)
     }
 
-    /// Promotes the vector again that `stage` has left after its activation, if a version of that has failed there (V98).
-    #[cfg(feature = "policy")]
-    async fn retry_failed_version(&self, stage: &Stage, request: &Request) -> Result<bool, ProjectError> {
-        let ledger = Ledger::of(stage);
-        let left = ledger.entries.get(1).filter(|it| ledger.failures.iter().any(|failure| failure.vector == it.vector));
-        let (Some(left), Some(config)) = (left, stage.value(&ROLLBACK_STARTED).map(|rollback| rollback.config)) else {
-            return Ok(false);
-        };
-        let is_reviewed = request.reviewed.as_ref().is_none_or(|it| [&left.vector, &stage.spec.vector].contains(&it));
-        if !is_reviewed || !is_active(stage) {
-            return Ok(false);
-        }
-        let comment = format!("tries {} again", version_of(&left.vector));
-        self.promotions()
-            .promote(&Key::new(self.project, config), &left.vector, request.asked().comment(&comment))
-            .await?;
-        Ok(true)
-    }
-
     async fn roll_back(
         self,
         target: &TargetRef,
@@ -315,8 +231,7 @@ impl<'a> Entry<'a> {
             require("policy", stage.is_none_or(|stage| !stage.has(&MARK)), target)?;
         }
         self.require_writable(target).await?;
-        let mut rollback = RollbackRequest::default();
-        (rollback.from, rollback.to) = (request.reviewed.clone(), to.map(str::to_owned));
+        let rollback = request.rollback_to(to);
         let releases = Releases {
             promotions: &self.promotions(),
             #[cfg(feature = "policy")]

@@ -29,8 +29,6 @@ pub enum ProjectError {
         message: String,
     },
     /// The project has no Landscape with this name, or that Landscape has no namespace yet.
-    /// [`Project::stage`](super::Project::stage) also returns this error for a Landscape that exists, because that
-    /// method knows only the Landscapes that were added to the project's builder.
     #[error(
         "Landscape {landscape} does not exist; check its name, or create it with `konfidence setup` or ProjectBuilder::landscape"
     )]
@@ -38,6 +36,27 @@ pub enum ProjectError {
     UnknownLandscape {
         /// The project and the name of the Landscape that was not found.
         landscape: Key<Landscape>,
+    },
+    /// The Landscape has no Stage with this name.
+    #[error("Stage {stage} does not exist in {project}: check name and namespace")]
+    #[non_exhaustive]
+    UnknownStage {
+        /// The name of the project.
+        project: String,
+        /// The Stage that was not found, as `LANDSCAPE/NAME`.
+        stage: String,
+    },
+    /// An argument is invalid or ambiguous. The string is the error message, which explains how to correct it.
+    #[error("{0}")]
+    Invalid(String),
+    /// The Stage no longer asks for the vector that the user has reviewed. Nothing was written.
+    #[error("Stage {stage} has the vector {vector}, and not the one that you have reviewed: look at it again")]
+    #[non_exhaustive]
+    OtherVector {
+        /// The Stage, as `LANDSCAPE/NAME`.
+        stage: String,
+        /// The vector that the Stage asks for now.
+        vector: String,
     },
     /// The operation breaks a rule for promotions, for example by approving a promotion that has already ended.
     #[error(transparent)]
@@ -133,13 +152,16 @@ pub enum ProjectError {
         /// A sentence about each review that has changed since the code was made.
         differences: Vec<String>,
     },
-    /// The stage has no app with this name.
-    #[error("the stage {stage} has no app named {app}: `konfidence status` lists its apps")]
+    /// The stage or the project has no app with this name.
+    #[error(
+        "the {} has no app named {app}: `konfidence status` lists its apps",
+        if stage.is_empty() { "project".to_owned() } else { format!("stage {stage}") }
+    )]
     #[non_exhaustive]
     UnknownApp {
         /// The name that was given.
         app: String,
-        /// The name of the Landscape.
+        /// The name of the Landscape, or empty if all Landscapes were searched.
         stage: String,
     },
 }
@@ -188,6 +210,9 @@ impl ProjectError {
             Self::Interrupted(_) => (RefusalClass::Unavailable, "Interrupted"),
             Self::LandscapeNotReady { .. } => (RefusalClass::Refused, "LandscapeNotReady"),
             Self::UnknownLandscape { .. } => (RefusalClass::NotFound, "UnknownLandscape"),
+            Self::UnknownStage { .. } => (RefusalClass::NotFound, "NotFound"),
+            Self::Invalid(_) => (RefusalClass::BadRequest, "InvalidArgument"),
+            Self::OtherVector { .. } => (RefusalClass::Refused, "OtherVector"),
             Self::ConsentRequired { undoes_hotfix: false, .. } => (RefusalClass::Refused, "FailedInSource"),
             Self::ConsentRequired { .. } | Self::OutdatedHotfix(_) => (RefusalClass::Refused, "HotfixAtStake"),
             Self::NoCandidate { .. } => (RefusalClass::NotFound, "NoCandidate"),

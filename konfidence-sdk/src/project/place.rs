@@ -5,7 +5,7 @@ use std::fmt;
 use konfidence_types::TargetRef;
 
 #[cfg(feature = "policy")]
-use crate::policy::StageName;
+use konfidence_sdk_core::policy::StageName;
 
 /// A Stage of a project, which is displayed as `LANDSCAPE/NAME`.
 ///

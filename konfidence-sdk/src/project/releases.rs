@@ -9,6 +9,7 @@ use {
     crate::policy::{GateState, MAX_OVERRIDE, OverrideFor, Policies, StageName},
     konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_FROM,
     konfidence_sdk_core::internal::marks::{GATED, Marked},
+    konfidence_sdk_core::policy::internal::cast_vote,
     kube::ResourceExt,
 };
 
@@ -135,7 +136,7 @@ impl Releases<'_> {
         author: &Author,
         comment: &str,
     ) -> Result<Endorsed, ProjectError> {
-        let (changed, uncounted) = match (self.policies.vote(&promotion, author, comment).await, refusal) {
+        let (changed, uncounted) = match (cast_vote(self.policies, &promotion, author, comment).await, refusal) {
             (Ok(Some(vote)), Some(_)) => (vote.changed, None),
             (Ok(None), Some(refusal)) => return Err(refusal.into()),
             (Ok(_), None) => (true, None),

@@ -3,9 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use konfidence_types::GoDuration;
 use konfidence_types::policy::Author;
 
-use crate::promotion::{Asked, Snapshot};
+use crate::promotion::{Asked, RollbackRequest, Snapshot};
 
 /// The user who requests an operation on a [`Project`](super::Project), and options such as a comment or a dry run.
 ///
@@ -24,7 +25,12 @@ pub struct Request {
     pub(super) consent: Vec<String>,
     /// Whether the user has passed the code of the review, and so has seen its warnings.
     pub(super) has_code: bool,
+    #[cfg_attr(not(feature = "policy"), allow(dead_code, reason = "only freezes and overrides last"))]
+    pub(super) duration: Option<GoDuration>,
     pub(super) is_dry_run: bool,
+    /// Whether the caller only wants to know if the operation is possible, and discards its warnings.
+    #[cfg_attr(not(all(feature = "git", feature = "policy")), allow(dead_code, reason = "only the versions are costly"))]
+    pub(super) is_prediction: bool,
     pub(super) is_unchanged: Arc<dyn Fn(&Snapshot) -> bool + Send + Sync>,
 }
 
@@ -41,6 +47,12 @@ impl Request {
         Asked::by(&self.author.name).comment(&self.comment).only_if(&*self.is_unchanged)
     }
 
+    pub(super) fn rollback_to(&self, to: Option<&str>) -> RollbackRequest {
+        let mut rollback = RollbackRequest::default();
+        (rollback.from, rollback.to) = (self.reviewed.clone(), to.map(str::to_owned));
+        rollback
+    }
+
     /// Sets the groups that the user belongs to. Gates that only count votes from certain groups check this list.
     pub fn in_groups(mut self, groups: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.author.groups = groups.into_iter().map(Into::into).collect();
@@ -49,7 +61,7 @@ impl Request {
 
     /// Sets the comment or reason that is stored with the operation, and that all users of the project can read.
     ///
-    /// Aborts and rollbacks require a comment.
+    /// Aborts, rollbacks, freezes and overrides require a comment.
     pub fn comment(self, text: impl Into<String>) -> Self {
         Self { comment: text.into(), ..self }
     }
@@ -57,8 +69,8 @@ impl Request {
     /// Makes the operation fail unless it applies to `vector`, the vector that the user has reviewed.
     ///
     /// For an operation on a promotion, the promotion must be for `vector`. For an operation on a Stage, the Stage's
-    /// `spec.vector` must still be `vector`. Operations on a promotion, and rollbacks, also accept just the version,
-    /// such as `1.4.0`, instead of the full vector reference.
+    /// `spec.vector` must still be `vector`. Apart from `abort` and `retry_stage`, operations also accept just the
+    /// version, such as `1.4.0`. Freezes, reports, suspensions and their ends ignore this option.
     pub fn reviewed(self, vector: impl Into<String>) -> Self {
         Self { reviewed: Some(vector.into()), ..self }
     }
@@ -96,6 +108,19 @@ impl Request {
         }
     }
 
+    /// Sets how long a freeze or an override lasts. Without it, a freeze lasts until it is ended, and an override for
+    /// an hour.
+    pub fn lasting(self, duration: GoDuration) -> Self {
+        Self { duration: Some(duration), ..self }
+    }
+
+    /// Skips the reads that only serve warnings and that a cache cannot answer. The console asks in this way which of
+    /// its buttons would work.
+    #[doc(hidden)]
+    pub fn prediction(self, is_prediction: bool) -> Self {
+        Self { is_prediction, ..self }
+    }
+
     /// Turns the operation into a dry run if `is_dry_run` is `true`: it returns its usual result, but writes nothing.
     ///
     /// A dry run sends no write request to the cluster, so it does not test RBAC permissions or admission policies for
@@ -104,8 +129,7 @@ impl Request {
         Self { is_dry_run, ..self }
     }
 
-    /// Adds a precondition to promoting and retrying: the new promotion is only created if `is_unchanged` returns
-    /// `true`.
+    /// Adds a precondition to `promote`, `retry` and `release`, which then write only if `is_unchanged` returns `true`.
     ///
     /// The callback receives the state of the flow as read just before the write. Use it to check that the flow has not
     /// changed since the user looked at it.
@@ -124,7 +148,9 @@ impl From<Author> for Request {
             accepted: None,
             consent: Vec::new(),
             has_code: false,
+            duration: None,
             is_dry_run: false,
+            is_prediction: false,
             is_unchanged,
         }
     }

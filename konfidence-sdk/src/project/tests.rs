@@ -4,7 +4,7 @@ use futures::executor::block_on;
 use konfidence_types::{SourceRef, TargetRef};
 use serde_json::json;
 
-use super::{Project, ProjectBuilder, ProjectError, Request};
+use super::{Place, Project, ProjectBuilder, ProjectError, Request};
 use crate::kernel::Runner;
 use crate::naming::managed_namespace;
 use crate::promotion::Promotions;
@@ -29,11 +29,14 @@ fn p8_the_first_vector_of_a_burst_can_be_approved() {
         bakery.publish("menu", "bakery//menu:1").await.unwrap();
         bakery.publish("menu", "bakery//menu:2").await.unwrap();
         runner.run_until_idle().await.unwrap();
-        assert_eq!(bakery.vector("eu", "dev").await.unwrap(), None);
+        assert_eq!(bakery.vector(Place { landscape: "eu", name: "dev" }).await.unwrap(), None);
 
         promotions.approve(&Key::new("bakery", "menu-to-dev-1"), "anna").await.unwrap();
         runner.run_until_idle().await.unwrap();
-        assert_eq!(bakery.vector("eu", "dev").await.unwrap().as_deref(), Some("bakery//menu:1"));
+        assert_eq!(
+            bakery.vector(Place { landscape: "eu", name: "dev" }).await.unwrap().as_deref(),
+            Some("bakery//menu:1")
+        );
     });
 }
 
@@ -44,8 +47,8 @@ fn an_error_names_the_object_that_is_missing_or_exists() {
         let project = bakery().create(store.clone()).await.unwrap();
         let errors = [
             (project.publish("wine", "bakery//wine:1").await.err(), "bakery/wine does not exist"),
-            (project.vector("eu", "prod").await.err(), "/prod does not exist"),
-            (project.vector("us", "dev").await.err(), "Landscape bakery/us does not exist"),
+            (project.vector(Place { landscape: "eu", name: "prod" }).await.err(), "/prod does not exist"),
+            (project.vector(Place { landscape: "us", name: "dev" }).await.err(), "Landscape bakery/us does not exist"),
             (bakery().create(store).await.err(), "bakery/menu already exists"),
         ];
         for (error, expected) in errors {
@@ -86,14 +89,14 @@ fn d290_a_plain_flow_only_warns_of_a_rolled_back_vector() {
     block_on(async {
         let (bakery, run) = with_two_versions().await;
         let (bakery, anna) = (Project::open(bakery.store().clone(), "bakery"), Request::by("anna").comment("slow"));
-        bakery.roll_back("eu", "dev", None, &anna.clone().dry_run(true)).await.unwrap();
+        bakery.roll_back(Place { landscape: "eu", name: "dev" }, None, &anna.clone().dry_run(true)).await.unwrap();
         run().await;
-        assert_eq!(bakery.vector("eu", "dev").await.unwrap().unwrap(), "bakery//menu:2");
+        assert_eq!(bakery.vector(Place { landscape: "eu", name: "dev" }).await.unwrap().unwrap(), "bakery//menu:2");
 
         assert!(bakery.reject("to-prod-2", &anna.clone().reviewed("1")).await.is_err());
         assert_eq!(Project::open(bakery.store().clone(), "bkaery").status().await.unwrap().problems.len(), 1);
 
-        bakery.roll_back("eu", "dev", None, &anna).await.unwrap();
+        bakery.roll_back(Place { landscape: "eu", name: "dev" }, None, &anna).await.unwrap();
         run().await;
         let approved = bakery.approve("to-prod-2", &anna).await.unwrap();
         assert_eq!(approved.warnings, ["promotion to-prod-2 would release 2, which eu/dev has rolled back"]);
@@ -104,7 +107,8 @@ fn d290_a_plain_flow_only_warns_of_a_rolled_back_vector() {
 fn d290_a_stage_is_refused_without_the_feature_of_its_guard() {
     block_on(async {
         let (bakery, _) = with_two_versions().await;
-        let metadata = json!({"namespace": bakery.stage("eu", "prod").unwrap().namespace(), "name": "git"});
+        let prod = bakery.stage(Place { landscape: "eu", name: "prod" }).await.unwrap();
+        let metadata = json!({"namespace": prod.metadata.namespace, "name": "git"});
         let target =
             json!({"metadata": metadata, "spec": {"type": "konfidence.cloud/git", "connection": {"type": "local"}}});
         bakery.store().insert_raw::<konfidence_types::delivery::DeploymentTarget>(target).unwrap();

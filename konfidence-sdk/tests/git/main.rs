@@ -5,6 +5,7 @@
 mod generated;
 mod host;
 mod onboarding;
+mod operations;
 mod patterns;
 mod proposals;
 mod search;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::project::{Project, Request};
+use konfidence_sdk::project::{Place, Project, Request};
 use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::Random;
 use konfidence_types::VectorTemplate;
@@ -165,7 +165,12 @@ fn r110_a_failure_outlasts_its_vector_in_the_source() {
 fn r110_a_rollback_skips_a_vector_that_was_failing() {
     let world = after_a_replaced_failure();
     let project = Project::open(world.store.clone(), "bakery");
-    let endorsed = block_on(project.roll_back("eu", "test", None, &Request::by("anna").comment("errors"))).unwrap();
+    let endorsed = block_on(project.roll_back(
+        Place { landscape: "eu", name: "test" },
+        None,
+        &Request::by("anna").comment("errors"),
+    ))
+    .unwrap();
     assert_eq!(endorsed.promotion.spec.vector, vector(1));
 }
 

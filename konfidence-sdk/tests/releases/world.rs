@@ -29,7 +29,7 @@ use konfidence_sdk::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
 use konfidence_sdk::notification::Notifications;
 use konfidence_sdk::outgoing::{NoResponse, Outgoing, Request, Response};
 use konfidence_sdk::policy::{Checks, Policies, Readings, Refusal, RolloutState, StageGates, StageName};
-use konfidence_sdk::project::{self, Endorsed, Project};
+use konfidence_sdk::project::{self, Endorsed, Place, Project};
 use konfidence_sdk::promotion::Promotions;
 pub(super) use konfidence_sdk::sim::internal::fixture::NamedObjects;
 use konfidence_sdk::sim::internal::fixture::{condition_of, describe, pass_time};
@@ -146,8 +146,9 @@ impl World {
                 project.config(name, SourceRef::template(name), TargetRef::stage("eu", name))
             },
         );
-        let namespace =
-            block_on(project.create(store.clone())).unwrap().stage("eu", "prod").unwrap().namespace().to_owned();
+        let project = block_on(project.create(store.clone())).unwrap();
+        let stage = block_on(project.stage(Place { landscape: "eu", name: "prod" })).unwrap();
+        let namespace = stage.metadata.namespace.clone().unwrap();
         let mut world = Self {
             promotions: Promotions::over(store.clone()).with_clock(clock.clone()),
             policies: Policies::over(store.clone()).with_clock(clock.clone()),
@@ -396,8 +397,11 @@ impl World {
 
     /// Rolls prod back as the command does.
     pub(super) fn roll_back_to(&mut self, to: Option<&str>) -> Result<Endorsed, String> {
-        let result =
-            block_on(self.project().roll_back("eu", "prod", to, &project::Request::by("olga").comment("it burns")));
+        let result = block_on(self.project().roll_back(
+            Place { landscape: "eu", name: "prod" },
+            to,
+            &project::Request::by("olga").comment("it burns"),
+        ));
         self.wait(1);
         result.map_err(|refusal| refusal.to_string())
     }

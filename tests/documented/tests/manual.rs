@@ -13,7 +13,7 @@ use konfidence_sdk::delivery::{self, Delivery};
 use konfidence_sdk::git::{Git, NewApps};
 use konfidence_sdk::kernel::{self, Background, KindTable, KindUse, Reader, Runner};
 use konfidence_sdk::project::operations::{PushHost, PushRequest};
-use konfidence_sdk::project::{Project, ProjectError, Request, SetupRequest, TeardownHost};
+use konfidence_sdk::project::{Place, Project, ProjectError, Request, SetupRequest, TeardownHost};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::registry::{self, Credential, MemoryRegistry, vector};
 use konfidence_sdk::sim::{self, Scenario, SimStep, Survey};
@@ -41,9 +41,10 @@ async fn act_for_a_user(client: kube::Client, now: Timestamp) -> Done {
     let anna = Request::by("anna").dry_run(true);
     shop.status().await?;
     shop.versions().await?;
-    for review in shop.candidates("cart", "prod").await? {
-        let _ = (&review.configuration, shop.candidate("cart", "prod", &review.version).await?);
-        shop.approve_version("cart", "prod", &review.version, &anna).await?;
+    for review in shop.candidates(Place { landscape: "prod", name: "cart" }).await? {
+        let _ =
+            (&review.configuration, shop.candidate(Place { landscape: "prod", name: "cart" }, &review.version).await?);
+        shop.approve_version(Place { landscape: "prod", name: "cart" }, &review.version, &anna).await?;
     }
     shop.review_stage("prod", &[]).await?;
     shop.approve_stage("prod", &[], "code", &anna).await?;
@@ -54,9 +55,9 @@ async fn act_for_a_user(client: kube::Client, now: Timestamp) -> Done {
     }
     shop.promote("to-prod", "1.4.0", &anna).await?;
     shop.retry("to-prod-1", &anna).await?;
-    shop.roll_back("eu", "prod", None, &anna).await?;
-    shop.abort("eu", "prod", &anna).await?;
-    shop.retry_stage("eu", "prod", &anna).await?;
+    shop.roll_back(Place { landscape: "eu", name: "prod" }, None, &anna).await?;
+    shop.abort(Place { landscape: "eu", name: "prod" }, &anna).await?;
+    shop.retry_stage(Place { landscape: "eu", name: "prod" }, &anna).await?;
     Ok(())
 }
 

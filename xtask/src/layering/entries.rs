@@ -5,11 +5,10 @@ use std::path::Path;
 use super::read_sources;
 use crate::{TaskResult, pattern};
 
-/// Matches a call of an operation below that entry.
+/// Matches a step of a push, or a domain whose operations are below that entry.
 const LOWER: &str = concat!(
-    r"\bTurn::new\(|\bpushes(\(\))?\s*\.(publish|rolled_back|needs_approval)\(",
-    r"|\bpromotions(\(\))?\s*\.(approve|promote|reject|retry|roll_back)\(|\bpolicies(\(\))?\s*\.abort\(",
-    r"|\.(accept_findings|retry_rollout|(note|promote)_hotfix)\(",
+    r"\bTurn::new\(|\bpushes(\(\))?\s*\.(publish|rolled_back|needs_approval)\(|\.(note|promote)_hotfix\(",
+    r"|\b(Promotions|Policies)::(over|new|default)\b|\bReconciler<(Promotions|Policies)>",
 );
 
 /// Matches a write through a store or through `kube::Api`.
@@ -19,6 +18,9 @@ const WRITE: &str =
 const READERS: [&str; 2] = ["konfidence-api/src", "konfidence-cli/src/git"];
 const WRITERS: [&str; 2] = ["konfidence-api/src/act/store.rs", "konfidence-api/src/auth"];
 
+/// The API's caches are filled from the domains' tables of kinds. Without a store, a domain has no operations.
+const CACHES: &str = "konfidence-api/src/read/watch.rs";
+
 /// Returns each such call. The demo only writes its sample data with them.
 pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
     let (mut violations, lower, write) = (Vec::new(), pattern(LOWER), pattern(WRITE));
@@ -27,7 +29,9 @@ pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
             let (path, code) = (Path::new(folder).join(path), text.split("mod tests {").next().unwrap_or_default());
             let is_among = |places: [&str; 2]| places.iter().any(|place| path.starts_with(place));
             let writes = write.find_iter(code).filter(|_| is_among(READERS) && !is_among(WRITERS));
-            violations.extend(lower.find_iter(code).chain(writes).map(|call| {
+            let is_for_caches = |call: &str| path == Path::new(CACHES) && call.ends_with("::default");
+            let calls = lower.find_iter(code).filter(|call| !is_for_caches(call.as_str()));
+            violations.extend(calls.chain(writes).map(|call| {
                 let remedy = "call konfidence_sdk::project::Project, and put a new write or guard there";
                 format!("{} has `{}`, which leaves guards out; {remedy}", path.display(), call.as_str())
             }));
@@ -42,9 +46,12 @@ mod tests {
     fn lower_operations_are_found_and_entries_are_not() {
         for (code, is_lower) in [
             ("Turn::new(", true),
-            ("cluster.promotions()\n    .approve(", true),
+            ("Promotions::over(store)", true),
             ("pushes.publish(", true),
-            ("policies.retry_rollout(", true),
+            ("Policies::default()", true),
+            ("-> Reconciler<Policies>", true),
+            ("Kind::Promotions, Kind::Policies", false),
+            ("if kind == Kind::Promotions {", false),
             ("cluster.api::<VectorTemplate>().patch_status(", true),
             ("project.approve(", false),
             ("self.project().retry_stage(", false),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use konfidence_registry::HttpRegistry;
 use konfidence_sdk::project::operations::{PushHost, PushRequest};
 use konfidence_sdk::project::pushes::PushesError;
-use konfidence_sdk::project::{Project, ProjectError, Request};
+use konfidence_sdk::project::{Place, Project, ProjectError, Request};
 use konfidence_sdk::registry::{Keyring, Logins, Registry};
 use konfidence_sdk::store::{MemoryStore, Namespace, Object};
 use konfidence_types::delivery::DeploymentTarget;
@@ -170,11 +170,15 @@ async fn call_sdk(shop: &Project<MemoryStore>, registry: &str, call: Call) -> Re
         Hotfix(stage) => shop.hotfix(stage, &request("web", "2"), &host).await?.vector,
         RollBack => {
             let request = anna.comment("slow").reviewed("4");
-            let rehearsed = shop.roll_back("prod", "prod", None, &request.clone().dry_run(true)).await?;
-            assert_eq!(shop.roll_back("prod", "prod", None, &request).await?.overridden, rehearsed.overridden);
+            let rehearsed =
+                shop.roll_back(Place { landscape: "prod", name: "prod" }, None, &request.clone().dry_run(true)).await?;
+            assert_eq!(
+                shop.roll_back(Place { landscape: "prod", name: "prod" }, None, &request).await?.overridden,
+                rehearsed.overridden
+            );
             rehearsed.promotion.spec.vector.clone()
         }
-        Retry => shop.retry_stage("prod", "prod", &anna).await?.spec.vector.clone(),
+        Retry => shop.retry_stage(Place { landscape: "prod", name: "prod" }, &anna).await?.spec.vector.clone(),
     })
 }
 

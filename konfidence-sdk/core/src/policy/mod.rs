@@ -8,25 +8,6 @@
 //!
 //! This domain judges and the other two act. They share nothing but these annotations, and without one they wait.
 //! A decision is made on the caches, and again on live reads before it opens anything.
-//!
-//! ```
-//! use konfidence_sdk::policy::{Policies, StageName, Unit};
-//! use konfidence_sdk::project::Project;
-//! use konfidence_sdk::store::MemoryStore;
-//! use konfidence_sdk::types::policy::PolicyTarget;
-//!
-//! # futures::executor::block_on(async {
-//! let store = MemoryStore::new();
-//! Project::builder("bakery").landscape("eu", ["prod"]).create(store.clone()).await?;
-//! let (policies, prod) = (Policies::over(store), StageName::new("bakery", "eu", "prod"));
-//!
-//! policies.freeze("bakery", &PolicyTarget::new("eu", vec![]), "anna", "an incident", None).await?;
-//! policies.reconcile(&Unit::Stage(prod.clone())).await?;
-//!
-//! assert_eq!(policies.gates(&prod).await?.gates[0].reason, "Frozen");
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # }).unwrap();
-//! ```
 
 mod active;
 mod affected;
@@ -69,9 +50,11 @@ pub use verification::{VerificationStore, Verifications};
 
 pub use crate::internal::marks::{has_gone_back, is_active};
 
-/// What the set-up of a project needs. It is not promised to other programs.
+/// What `Project` needs for a set-up, and the steps of its approvals. It is not promised to other programs.
 #[doc(hidden)]
 pub mod internal {
+    pub use super::operations::{accept_adoption, accept_findings, cast_vote};
+
     /// Returns the mistake for which the controller would close the Stages that have `check`.
     pub fn mistake_in_check(check: &konfidence_types::policy::Check) -> Option<String> {
         super::checks::mistake(check)

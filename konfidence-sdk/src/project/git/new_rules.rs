@@ -9,7 +9,7 @@ use konfidence_types::git::{GitFlow, GitTarget};
 use kube::ResourceExt;
 
 use crate::git::project::Project as ProjectFile;
-use crate::project::{Project, ProjectError, ReleaseStore};
+use crate::project::{Place, Project, ProjectError, ReleaseStore};
 use crate::store::Query;
 
 /// The Landscape and the name of a Stage, and the target that the set-up gives it.
@@ -76,8 +76,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             } else {
                 &outcome
             };
-            let newest = self.candidates(stage, landscape).await?.into_iter().next();
-            let uncommitted = self.uncommitted(stage, landscape).await?.into_iter().map(|review| (review, &*outcome));
+            let place = Place { landscape, name: stage };
+            let newest = match self.candidates(place).await {
+                // A target may have lost its Stage, which this set-up creates again.
+                Err(ProjectError::UnknownApp { .. }) => continue,
+                candidates => candidates?.into_iter().next(),
+            };
+            let uncommitted = self.uncommitted(place).await?.into_iter().map(|review| (review, &*outcome));
             for (review, outcome) in uncommitted.chain(newest.map(|review| (review, of_candidate))) {
                 sentences.push(format!("{} is waiting for promotion to {landscape}, {outcome}", review.title));
             }

@@ -1,5 +1,6 @@
 //! The course of a push: of the files, or of a service's images alone (D11, D12, D151, D157).
 
+use konfidence_sdk_core::policy::internal::accept_adoption;
 use konfidence_types::Stage;
 
 use futures::future::join;
@@ -208,7 +209,7 @@ impl<H: PushHost> Course<'_, H> {
         let mut retried = Vec::new();
         for stage in candidate.pinned.stages() {
             let name = stage.name();
-            match self.pushes.policies.accept_adoption(&self.pushes.stage_name(name), vector, &user).await {
+            match accept_adoption(&self.pushes.policies, &self.pushes.stage_name(name), vector, &user).await {
                 Ok(done) => {
                     retried.extend((done.changed && done.object.spec.vector == *vector).then(|| name.to_owned()));
                 }

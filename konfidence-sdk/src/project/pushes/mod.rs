@@ -23,9 +23,11 @@ pub use self::publishing::{Publication, Snapshot};
 pub use self::secrets::SecretChange;
 #[doc(hidden)]
 pub use self::wording::Wording;
+use super::ReleaseStore;
 use crate::application::services::Origins;
 use crate::application::setup::TEMPLATE;
 use crate::application::{ApplicationError, PushError, RenderedStage};
+use crate::clock::Clock;
 use crate::kernel::{Classified, Reconciler, RefusalClass, domain_store};
 use crate::policy::{self, Policies, StageName};
 use crate::promotion::{self, Promotions, requires_approval};
@@ -132,9 +134,14 @@ pub struct RolledBack {
 }
 
 impl<'a> Pushes<'a> {
-    /// Creates a client for pushes to `project`. `store`, `promotions` and `policies` must all access the same cluster
-    /// or in-memory store.
-    pub fn new(
+    /// Creates a client for pushes to `project`, which sends no events.
+    pub fn over(store: &'a (impl ReleaseStore + Clone + 'static), clock: Arc<dyn Clock>, project: &'a str) -> Self {
+        let promotions = Promotions::over(store.clone()).with_clock(clock.clone());
+        Self::new(store, promotions, Policies::over(store.clone()).with_clock(clock), project)
+    }
+
+    /// `store`, `promotions` and `policies` must all access the same objects.
+    pub(super) fn new(
         store: &'a dyn PushStore,
         promotions: Reconciler<Promotions>,
         policies: Reconciler<Policies>,

@@ -9,11 +9,11 @@ use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
 use super::decisions::is_futile;
-use super::{LandscapeStage, Review, review};
-use crate::project::{Endorsed, Project, ProjectError, ReleaseStore, Request};
+use super::{LandscapeStage, Review, Versions, review};
+use crate::project::{Endorsed, Place, Project, ProjectError, ReleaseStore, Request};
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
-    /// Finds the candidate of `app` for `stage` that matches `version`, and returns its review.
+    /// Finds the candidate of the app at `place` that matches `version`, and returns its review.
     ///
     /// As `version`, pass the [`Review::version`] that was shown to the user, including any approval code after the
     /// `@`.
@@ -22,22 +22,22 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// - [`ProjectError::NoCandidate`] if no candidate has the tag in `version`.
     /// - [`ProjectError::ReviewChanged`] if a candidate has that tag, but the approval code is missing or outdated.
     /// - Any error of [`candidates`](Self::candidates).
-    pub async fn candidate(&self, app: &str, stage: &str, version: &str) -> Result<Review, ProjectError> {
-        let fitting = with_version(self.candidates(app, stage).await?, version);
+    pub async fn candidate(&self, place: Place<'_>, version: &str) -> Result<Review, ProjectError> {
+        let fitting = with_version(self.candidates(place).await?, version);
         let mut named = fitting.iter().filter(|review| review.is_named_by(version));
         if let Some(first) = named.next()
             && named.all(|other| other.vector == first.vector)
         {
             return Ok(first.clone());
         }
-        let [app, stage, version] = [app, stage, version].map(str::to_owned);
+        let [app, stage, version] = [place.name, place.landscape, version].map(str::to_owned);
         if fitting.is_empty() {
             return Err(ProjectError::NoCandidate { app, stage, version });
         }
         Err(ProjectError::ReviewChanged { app, stage, version })
     }
 
-    /// Approves the promotion of `version` of `app` to `stage`, unless the review has changed since the user read it.
+    /// Approves the promotion of `version` to the app at `place`, unless the review has changed since the user read it.
     ///
     /// As `version`, pass the [`Review::version`] that was shown to the user, including any approval code after the
     /// `@`.
@@ -46,12 +46,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Fails in the same cases as [`candidate`](Self::candidate) and [`approve`](Self::approve).
     pub async fn approve_version(
         &self,
-        app: &str,
-        stage: &str,
+        place: Place<'_>,
         version: &str,
         request: &Request,
     ) -> Result<Endorsed, ProjectError> {
-        let review = self.candidate(app, stage, version).await?;
+        let review = self.candidate(place, version).await?;
         let mut request = Request { has_code: true, ..request.clone() };
         request.reviewed.get_or_insert(review.vector);
         self.approve(&review.promotion, &request).await
@@ -70,6 +69,12 @@ pub fn with_version(mut candidates: Vec<Review>, version: &str) -> Vec<Review> {
         });
     }
     candidates
+}
+
+/// Returns whether git has the component `name` in one of `stages`, or has not been read for any of them yet.
+pub(super) fn has_component(stages: &[LandscapeStage], name: &str) -> bool {
+    let read: Vec<_> = stages.iter().filter_map(|placed| Versions::in_git(&placed.stage)).collect();
+    read.is_empty() || read.iter().any(|versions| versions.get(name).is_some())
 }
 
 /// Builds a review for each of `promotions` that changes `app` in the Stage `target`, sorted as in

@@ -50,16 +50,13 @@ use crate::promotion::{Overview, Phase};
 use crate::store::{Key, Query, StoreError};
 
 /// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
+#[doc(hidden)]
 pub mod internal {
-    pub use konfidence_sdk_core::internal::marks::rollbacks::{in_git, is_on_its_way};
-    pub use konfidence_sdk_core::internal::versions::{abbreviated, tag};
-
     pub use super::candidates::{reviews_of, with_version};
     pub use super::decisions::is_futile;
     pub use super::notes::summary;
     pub use super::rollbacks::{RollbackState, way_on};
     pub use super::table::hide_settled_apps;
-    pub use crate::git::project::internal::{LandscapeStage, review};
 
     /// Returns whether `stage` tracks a single app of a project that lists `apps`. Such a Stage is named after its app.
     pub fn is_of_app(stage: &konfidence_types::Stage) -> bool {
@@ -119,8 +116,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::UnknownLandscape`] or [`ProjectError::UnknownApp`] if the project has no such place, and
     /// [`ProjectError::Store`] if a read fails.
     pub async fn candidates(&self, place: Place<'_>) -> Result<Vec<Review>, ProjectError> {
-        Box::pin(self.entry(false).reviews(place, |promotion, _| !Phase::of_promotion(promotion).is_terminal()))
-            .await
+        Box::pin(self.entry(false).reviews(place, |promotion, _| !Phase::of_promotion(promotion).is_terminal())).await
     }
 
     /// Returns the review of the promotion to `place` that has started but is not in the stage's branch yet,

@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use super::{Review, StageReview, code};
 use crate::project::entry::Entry;
 use crate::project::releases::Releases;
-use crate::project::{Endorsed, Project, ProjectError, ReleaseStore, Request};
+use crate::project::{Endorsed, Place, Project, ProjectError, ReleaseStore, Request};
 use crate::promotion::Phase;
 use crate::store::Key;
 
@@ -72,7 +72,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         apps: &[String],
         request: &Request,
     ) -> Vec<Result<Endorsed, ProjectError>> {
-        let rollbacks: Vec<_> = apps.iter().map(|app| self.roll_back(stage, app, None, request)).collect();
+        let places = apps.iter().map(|app| Place { landscape: stage, name: app });
+        let rollbacks: Vec<_> = places.map(|place| self.roll_back(place, None, request)).collect();
         stream::iter(rollbacks).buffered(CONCURRENCY).collect().await
     }
 }

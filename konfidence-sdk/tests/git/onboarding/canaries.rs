@@ -6,7 +6,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use konfidence_sdk::project::Request;
+use konfidence_sdk::project::{Place, Request};
 use serde_json::{Value, json};
 
 use super::has;
@@ -157,7 +157,7 @@ fn v110_an_unknown_workload_needs_an_approval_in_the_next_stage() {
             team.pass(ANALYSIS + 240);
             team.assert_prod_has("v1");
             has(&team.status(), said);
-            let review = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+            let review = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
             has(&review.warnings.concat(), "nothing confirms that the version runs in dev");
             ready(team.project.approve(&review.promotion, &Request::by("anna"))).unwrap();
             team.pass(ANALYSIS - 60);

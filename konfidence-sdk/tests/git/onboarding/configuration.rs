@@ -1,8 +1,8 @@
 //! The configuration that comes with a version, in the review, at the gate and in the pull request.
 
 use konfidence_sdk::git::Git;
-use konfidence_sdk::project::Request;
 use konfidence_sdk::project::versions::Review;
+use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use konfidence_sdk::types::{Stage, VectorPromotion};
 use serde_json::json;
@@ -18,7 +18,7 @@ impl Team {
     }
 
     pub(super) fn review(&self) -> Review {
-        ready(self.project.candidates("cart", "prod")).unwrap().remove(0)
+        ready(self.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0)
     }
 
     pub(super) fn approve(&self) {

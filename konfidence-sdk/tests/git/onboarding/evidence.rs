@@ -1,7 +1,7 @@
 //! Versions whose run in dev proves less than it seems to, and checks that still see the version before.
 
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::project::{Request, SetupHost};
+use konfidence_sdk::project::{Place, Request, SetupHost};
 use serde_json::{Value, json};
 
 use super::has;
@@ -84,7 +84,7 @@ fn v79_a_parent_holds_a_chart_until_an_approval_or_a_set_up() {
         release("1.1.0");
         in_prod("1.0.0");
         has(&team.status(), "applies an object of the kind ApplicationSet");
-        let review = ready(team.project.candidates("web", "prod")).unwrap().remove(0);
+        let review = ready(team.project.candidates(Place { landscape: "prod", name: "web" })).unwrap().remove(0);
         has(&review.warnings.concat(), "nothing confirms that the version runs in dev");
         ready(team.project.approve(&review.promotion, &Request::by("anna"))).unwrap();
         team.wait();

@@ -2,7 +2,7 @@
 
 use konfidence_sdk::git::Git;
 use konfidence_sdk::git::project::internal::Signals;
-use konfidence_sdk::project::Request;
+use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::Stage;
@@ -51,7 +51,12 @@ impl Team {
     }
 
     fn roll_back(&self) {
-        ready(self.project.roll_back("prod", "cart", None, &Request::by("anna").comment("slow"))).unwrap();
+        ready(self.project.roll_back(
+            Place { landscape: "prod", name: "cart" },
+            None,
+            &Request::by("anna").comment("slow"),
+        ))
+        .unwrap();
         self.wait();
     }
 }
@@ -97,10 +102,15 @@ fn p18_a_rejection_outlasts_the_adoption_of_a_commit() {
     story(|team| {
         team.set_up("", |_| ());
         team.change("cart/dev", "tag: v3");
-        let candidate = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+        let candidate = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
         ready(team.project.reject(&candidate.promotion, &Request::by("anna").comment("not this one"))).unwrap();
         team.change("cart/prod", "tag: v2");
-        assert_eq!(ready(team.project.candidates("cart", "prod")).unwrap(), [], "{}", team.status());
+        assert_eq!(
+            ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap(),
+            [],
+            "{}",
+            team.status()
+        );
     });
 }
 

@@ -12,7 +12,7 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;
 use konfidence_sdk::clock::{Clock, ManualClock};
-use konfidence_sdk::project::Request;
+use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::store::MemoryStore;
 use konfidence_sdk::store::engine::{self, Collection, Engine, Options};
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,7 @@ fn commit_history(team: &Team, set_up: impl Fn(), wait: impl Fn()) {
 }
 
 fn approve(team: &Team, user: &str) {
-    let review = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+    let review = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
     let keys: Vec<_> = review.configuration.iter().flat_map(|list| &list.keys).map(|key| &*key.key).collect();
     assert_eq!(keys, ["queue"]);
     ready(team.project.approve(&review.promotion, &Request::by(user))).unwrap();

@@ -135,7 +135,12 @@ fn v96_an_early_approval_waits_unless_its_comment_names_the_version() {
             team.set_up("", |_| ());
             team.commit("cart/dev", "tag: v2");
             team.pass(30);
-            ready(team.project.approve_version(Place { landscape: "prod", name: "cart" }, "v2", &Request::by("anna").comment(comment))).unwrap();
+            ready(team.project.approve_version(
+                Place { landscape: "prod", name: "cart" },
+                "v2",
+                &Request::by("anna").comment(comment),
+            ))
+            .unwrap();
             team.pass(30);
             assert_eq!(team.values("cart/prod") == "tag: v2", is_at_once, "{comment}");
             team.pass(120);
@@ -296,7 +301,12 @@ fn v101_v103_a_new_major_version_of_a_database_needs_a_person_with_its_code() {
                 "{refusal}"
             );
         }
-        ready(team.project.approve_version(Place { landscape: "prod", name: "postgres" }, &review.version, &Request::by("anna"))).unwrap();
+        ready(team.project.approve_version(
+            Place { landscape: "prod", name: "postgres" },
+            &review.version,
+            &Request::by("anna"),
+        ))
+        .unwrap();
         team.pass(60);
         assert_eq!(team.values("postgres/prod"), "tag: 17.2.0");
     });
@@ -332,7 +342,12 @@ fn v101_a_dropped_claim_holds_its_version_and_the_later_ones_until_prod_has_pass
         }
         let review = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
         has(&review.warnings.join("\n"), "with cart v2, dev has dropped PersistentVolumeClaim dev/data");
-        ready(team.project.approve_version(Place { landscape: "prod", name: "cart" }, &review.version, &Request::by("anna"))).unwrap();
+        ready(team.project.approve_version(
+            Place { landscape: "prod", name: "cart" },
+            &review.version,
+            &Request::by("anna"),
+        ))
+        .unwrap();
         team.pass(60);
         team.commit("cart/dev", "tag: v4");
         team.pass(300);

@@ -4,7 +4,7 @@ use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::git::{AllPullRequests, GitReleases, PullRequest, Settings};
 use konfidence_sdk::kernel::Runner;
 use konfidence_sdk::policy::Policies;
-use konfidence_sdk::project::Request;
+use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
 use serde_json::{Value, json};
 
@@ -151,7 +151,8 @@ fn v53_votes_count_only_for_the_version_that_has_got_them() {
     world.give_prod(&json!({"name": "two", "approvals": {"required": 2}}));
     let offered = world.host.propose("a", "prod/cart.yaml", "tag: 1.1.0");
     let other = world.host.propose("b", "prod/cart.yaml", "tag: 7.0.0");
-    let promotion = ready(world.project().candidates("cart", "prod")).unwrap().remove(0).promotion;
+    let promotion =
+        ready(world.project().candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0).promotion;
     for voter in ["anna", "ben"] {
         world.expect_status(&offered, false, "prod needs approvals: konfidence approve cart --to prod -n shop");
         ready(world.project().approve(&promotion, &Request::by(voter))).unwrap();

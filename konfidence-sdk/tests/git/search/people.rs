@@ -5,7 +5,7 @@ use std::sync::Arc;
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::OverrideFor;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
-use konfidence_sdk::project::{ProjectError, Request};
+use konfidence_sdk::project::{Place, ProjectError, Request};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::promotion::RollbackRequest;
 use konfidence_sdk::store::{Key, ObjectStore};
@@ -67,7 +67,11 @@ impl World {
         let stages = self.facts().settings.all_stages();
         let mut has_approved = false;
         for stage in stages.into_iter().skip(1) {
-            let Some(review) = ready(project.candidates("cart", &stage)).unwrap().into_iter().next() else { continue };
+            let Some(review) =
+                ready(project.candidates(Place { landscape: &stage, name: "cart" })).unwrap().into_iter().next()
+            else {
+                continue;
+            };
             let approve = |request: &Request| ready(project.approve(&review.promotion, request));
             let names = match (approve(&Request::by("ben").dry_run(true)), gives_consent) {
                 (Ok(_), false) => Vec::new(),
@@ -98,7 +102,11 @@ impl World {
 
     pub(super) fn reject(&self) -> bool {
         let project = self.project();
-        let Some(review) = ready(project.candidates("cart", "prod")).unwrap().into_iter().next() else { return false };
+        let Some(review) =
+            ready(project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().into_iter().next()
+        else {
+            return false;
+        };
         let version = self.version_of("prod", &review.vector);
         let is_rejected = ready(project.reject(&review.promotion, &Request::by("anna").comment("not now"))).is_ok();
         let mut facts = self.facts();
@@ -165,7 +173,12 @@ impl World {
     fn ask_for_rollback(&self, stage: &str, role: Role) -> Option<VectorPromotion> {
         let request = Request::by("anna").comment("too slow");
         if role == Role::Gatekeeper {
-            return Some((*ready(self.project().roll_back(stage, "cart", None, &request)).ok()?.promotion).clone());
+            return Some(
+                (*ready(self.project().roll_back(Place { landscape: stage, name: "cart" }, None, &request))
+                    .ok()?
+                    .promotion)
+                    .clone(),
+            );
         }
         let promotions = Promotions::over(self.store.clone()).with_clock(self.clock.clone());
         let target = TargetRef::stage(stage, "cart");

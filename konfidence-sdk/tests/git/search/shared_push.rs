@@ -1,5 +1,7 @@
 //! Two apps are approved together, so that their commits share a push. Something happens to `cart` between any two steps of that.
 
+use konfidence_sdk::project::Place;
+
 use super::events::Event;
 use super::facts::Writer;
 use super::ready;
@@ -25,7 +27,7 @@ fn release(start: &Saved, disturbance: Option<(Event, usize)>) -> Result<Run, St
     let world = World::restore(start.clone());
     world.run(|running| {
         running.reconcile()?;
-        let web = ready(world.project().candidates("web", "prod")).unwrap().remove(0);
+        let web = ready(world.project().candidates(Place { landscape: "prod", name: "web" })).unwrap().remove(0);
         ready(world.project().approve(&web.promotion, &konfidence_sdk::project::Request::by("ben"))).unwrap();
         assert!(running.apply(Event::Approve)?);
         world.host.steps.begin();

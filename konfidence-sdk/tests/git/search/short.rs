@@ -1,6 +1,6 @@
 //! The part of the search that `cargo test` and CI run, and stories that also check what people are told.
 
-use konfidence_sdk::project::Request;
+use konfidence_sdk::project::{Place, Request};
 use serde_json::json;
 
 use super::events::Event::{self, *};
@@ -104,7 +104,8 @@ fn v48_a_gate_that_is_added_later_holds_a_waiting_version() {
         world.give_prod(&json!({"name": "votes", "approvals": {"required": 2}}));
         for voter in ["anna", "ben"] {
             assert!(in_prod(&world) == "1.0.0" && world.told().contains("votes"), "{start}: {}", world.told());
-            let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+            let review =
+                ready(world.project().candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
             ready(world.project().approve(&review.promotion, &Request::by(voter))).unwrap();
         }
         assert_eq!(in_prod(&world), "1.1.0", "{start}: {}", world.told());
@@ -149,7 +150,7 @@ fn v47_a_rejected_hold_can_be_retried() {
     story("prod waits for a freeze", &[CrashStaging, Open, Reject, Recover], "1.0.0", "1.1.0 aborted");
     let world =
         story("prod waits for a freeze", &[CrashStaging, Open, Reject], "1.0.0", "anna has rejected the promotion");
-    ready(world.project().retry_stage("prod", "cart", &Request::by("anna"))).unwrap();
+    ready(world.project().retry_stage(Place { landscape: "prod", name: "cart" }, &Request::by("anna"))).unwrap();
     world.run(|running| {
         running.settle().unwrap();
         assert_eq!(running.apply(Consent), Ok(true), "{}", world.told());
@@ -161,7 +162,7 @@ fn v47_a_rejected_hold_can_be_retried() {
 #[test]
 fn v43_a_code_from_before_a_revert_approves_nothing() {
     let world = story("prod waits for an approval", &[Hotfix], "1.0.1", "is lost");
-    let review = || ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+    let review = || ready(world.project().candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
     let seen = review();
     world.run(|running| running.apply(RevertDev).and_then(|_| running.settle())).unwrap();
     assert!(review().vector == seen.vector && !review().is_named_by(&seen.version), "{:#?}", review());
@@ -191,7 +192,7 @@ fn v41_a_broken_file_is_no_failure_of_a_version() {
 fn v41_the_version_of_an_open_pull_request_has_a_review() {
     for (events, in_prod, expected) in [(&[][..], "1.0.0", Some("1.1.0")), (&[Merge], "1.1.0", None)] {
         let world = story("prod waits for a merge", events, in_prod, "");
-        let review = ready(world.project().uncommitted("cart", "prod")).unwrap();
+        let review = ready(world.project().uncommitted(Place { landscape: "prod", name: "cart" })).unwrap();
         assert_eq!(review.as_ref().and_then(|review| review.vector.rsplit('=').next()), expected);
     }
 }
@@ -273,7 +274,7 @@ fn v35_a_rollback_takes_over_the_version_that_waits_to_return() {
 #[test]
 fn v33_the_version_of_an_overtaken_rollback_needs_an_approval_like_any_other() {
     let world = story("prod waits for its sync", &[RollBack, AddStage, Hotfix], "1.1.1", "1.1.1 deploying");
-    let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+    let review = ready(world.project().candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
     assert!(review.vector.ends_with("=1.0.0") && review.warnings.concat().contains("1.1.1"), "{review:#?}");
     assert_eq!(world.host.open_pull_requests(), 0);
     world.play(&[Consent, Merge]);
@@ -283,7 +284,7 @@ fn v33_the_version_of_an_overtaken_rollback_needs_an_approval_like_any_other() {
 #[test]
 fn v41_the_failure_of_a_later_version_is_not_blamed_on_a_candidate() {
     let world = story("prod waits for an approval", &[ReleaseFailingHook], "1.0.0", "1.2.0 failed");
-    let review = ready(world.project().candidates("cart", "prod")).unwrap().remove(0);
+    let review = ready(world.project().candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
     let runs: Vec<_> = review.runs.iter().map(ToString::to_string).collect();
     assert!(runs.len() == 2 && !runs.concat().contains("fail") && review.warnings.is_empty(), "{review:#?}");
 }

@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 use konfidence_sdk::project::versions::internal::way_on;
-use konfidence_sdk::project::{Endorsed, Request};
+use konfidence_sdk::project::{Endorsed, Place, Request};
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -14,7 +14,12 @@ use super::world::World;
 impl World {
     /// Rolls prod back as a gatekeeper, unseen by the judge.
     fn ask(&self, version: Option<&str>) -> Endorsed {
-        ready(self.project().roll_back("prod", "cart", version, &Request::by("gina").comment("too slow"))).unwrap()
+        ready(self.project().roll_back(
+            Place { landscape: "prod", name: "cart" },
+            version,
+            &Request::by("gina").comment("too slow"),
+        ))
+        .unwrap()
     }
 
     fn in_prod(&self) -> String {
@@ -87,7 +92,11 @@ fn v75_only_a_rollback_that_arrives_marks_a_version() {
 #[test]
 fn v75_a_refusal_beside_a_pull_request_names_the_merge() {
     let world = story("prod waits for a merge", &[], "1.0.0", "");
-    let refusal = ready(world.project().roll_back("prod", "cart", None, &Request::by("anna").comment("slow")));
+    let refusal = ready(world.project().roll_back(
+        Place { landscape: "prod", name: "cart" },
+        None,
+        &Request::by("anna").comment("slow"),
+    ));
     assert!(refusal.is_err_and(|why| why.to_string().contains("has just been merged, repeat the command")));
 }
 
@@ -261,7 +270,9 @@ fn v78_a_waiting_rollback_comes_first_and_names_its_way_on() {
 fn v97_a_rollback_after_the_watch_has_reverted_goes_no_further_by_itself() {
     let world = story("prod has two releases", &[CrashProd], "1.1.0", "");
     let request = Request::by("anna").comment("it crashes");
-    let refusal = ready(world.project().roll_back("prod", "cart", None, &request)).unwrap_err().to_string();
+    let refusal = ready(world.project().roll_back(Place { landscape: "prod", name: "cart" }, None, &request))
+        .unwrap_err()
+        .to_string();
     assert!(refusal.contains("has already rolled") && refusal.contains("--version"), "{refusal}");
 }
 

@@ -1,8 +1,11 @@
 //! What people do after a vector was stopped: accepting its findings, and rolling back.
 
+use std::sync::Arc;
+
 use konfidence_sdk::kernel::Classified;
 use konfidence_sdk::project::pushes::Pushes;
 use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED};
+use konfidence_sdk_core::policy::internal::accept_adoption;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::history::StageHistory;
 
@@ -58,7 +61,7 @@ fn d100_one_write_retries_and_accepts_for_that_vector() {
 fn d100_an_adoption_is_accepted_only_for_a_first_release() {
     let mut landscape = Landscape::new();
     let adopt = |landscape: &Landscape, version| {
-        block_on(landscape.world.policies.accept_adoption(&prod(), &pushed(version), "anna")).unwrap().changed
+        block_on(accept_adoption(&landscape.world.policies, &prod(), &pushed(version), "anna")).unwrap().changed
     };
     assert_eq!([adopt(&landscape, 1), adopt(&landscape, 1)], [true, false]);
     push_aborted(&mut landscape, 1, "1 all");
@@ -146,7 +149,7 @@ fn d157_a_lifted_policy_is_no_approval() {
         let mut world = World::new();
         let gates = "gates: [{name: two, approvals: {required: 2}}]";
         world.policy("main", &format!("target: {{landscape: prod}}, lifted: {is_lifted}, {gates}"));
-        let pushes = Pushes::new(&world.store, world.promotions, world.policies, "bakery");
+        let pushes = Pushes::over(&world.store, Arc::new(world.promotions.clock().now()), "bakery");
         assert_eq!(block_on(pushes.needs_approval("prod")).unwrap(), expected);
     }
 }

@@ -27,7 +27,7 @@ use konfidence_sdk::delivery::{Delivery, Settings};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::kernel::{Domain, Observer, Reconciler, Report, Runner, StoreOver, Task, WatchOver};
 use konfidence_sdk::policy::{Policies, StageName};
-use konfidence_sdk::project::{Project, Request};
+use konfidence_sdk::project::{Place, Project, Request};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::registry::{MemoryRegistry, RegistryError};
 use konfidence_sdk::sim::internal::fixture::{NamedObjects, condition_of, text};
@@ -170,7 +170,8 @@ impl Simulated {
             .template("application", "registry.example/shop//menu", ["registry.example/shop//bread:1.0.0"])
             .config("to-dev", SourceRef::template("application"), TargetRef::stage("dev", "dev"));
         let project = block_on(project.create(store.clone())).unwrap();
-        let namespace = project.stage("dev", "dev").unwrap().namespace().to_owned();
+        let dev = block_on(project.stage(Place { landscape: "dev", name: "dev" })).unwrap();
+        let namespace = dev.metadata.namespace.clone().unwrap();
         let stage = Self::over(store, clock, &namespace, app.is_shared, Around::default());
         let shared = app.is_shared.then_some(SHARED);
         shared.inspect(|name| stage.write::<Namespace>(name, json!({})));
@@ -451,7 +452,12 @@ impl Stage for Simulated {
         let before = self.status().active();
         let (project, stage) =
             (Project::open(self.store.clone(), PROJECT).with_clock(Arc::new(self.clock.clone())), stage_name());
-        block_on(project.roll_back(&stage.landscape, &stage.name, None, &Request::by("anna").comment("slow"))).unwrap();
+        block_on(project.roll_back(
+            Place { landscape: &stage.landscape, name: &stage.name },
+            None,
+            &Request::by("anna").comment("slow"),
+        ))
+        .unwrap();
         self.run_until(|stage| stage.status().active() != before);
     }
 

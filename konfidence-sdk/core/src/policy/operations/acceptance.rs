@@ -17,6 +17,65 @@ use crate::policy::steps::STYLE;
 use crate::policy::{Policies, StageName};
 use crate::store::{Key, ObjectRef, Patch, StoreError};
 
+/// Accepts the findings of `vector` that have this `hash`, before they stop it. The Stage need not ask for that vector yet;
+/// if it has aborted it, the same write retries it. On a cluster `by` has to be the caller, and an approver (D189).
+///
+/// # Errors
+///
+/// A [`Refusal`] if `hash` is malformed, if the Stage does not exist, or if delivery has not acted on the abort yet.
+pub async fn accept_findings(
+    policies: &Reconciler<Policies>,
+    stage: &StageName,
+    vector: &str,
+    hash: &str,
+    by: &str,
+) -> Result<Arc<Stage>, Refusal> {
+    ensure_hash(stage, hash)?;
+    let acceptance = Acceptance { vector: vector.into(), findings: hash.into(), by: by.into() };
+    operate(|| async {
+        let view = policies.view(stage).await?;
+        // A repeated request must not retry a vector that has failed since.
+        if view.stage.value(&ACCEPTED).is_some_and(|stored| stored.vector == vector && stored.findings == hash) {
+            return Ok(Ok(view.stage));
+        }
+        if is_aborted(&view, vector) {
+            ensure_traffic_is_back(&view)?;
+        }
+        Ok(policies.store_acceptance(&view, &acceptance).await)
+    })
+    .await
+}
+
+/// Accepts all that `vector` takes from a running installation as the first release of a Stage. The Stage need not ask
+/// for that vector yet; if it has aborted it, the same write retries it. A Stage with an active vector has nothing left to
+/// adopt, and is not written. On a cluster `by` has to be the caller, and an approver.
+///
+/// # Errors
+///
+/// A [`Refusal`] if the Stage does not exist, or if delivery has not acted on the abort yet.
+pub async fn accept_adoption(
+    policies: &Reconciler<Policies>,
+    stage: &StageName,
+    vector: &str,
+    by: &str,
+) -> Result<Edited<Stage>, Refusal> {
+    let acceptance = Acceptance { vector: vector.into(), findings: Acceptance::ADOPTION.into(), by: by.into() };
+    operate(|| async {
+        let view = policies.view(stage).await?;
+        let is_stored = view.stage.value(&ACCEPTED).as_ref() == Some(&acceptance);
+        let is_retry = is_aborted(&view, vector);
+        if view.has_served() || (is_stored && !is_retry) {
+            return Ok(Ok(Edited { object: view.stage, changed: false }));
+        }
+        if is_retry {
+            ensure_traffic_is_back(&view)?;
+        }
+        let written = policies.store_acceptance(&view, &acceptance).await;
+        Ok(written.map(|object| Edited { object, changed: true }))
+    })
+    .await
+}
+
 impl Reconciler<Policies> {
     /// Retries the aborted vector of a Stage. The same write accepts, for that vector alone, the findings with this `hash`.
     pub(super) async fn retry_accepting(
@@ -53,60 +112,6 @@ impl Reconciler<Policies> {
             ensure_traffic_is_back(&view)?;
             let acceptance = Acceptance { vector: view.vector().into(), findings: hash.into(), by: by.into() };
             Ok(self.store_acceptance(&view, &acceptance).await)
-        })
-        .await
-    }
-
-    /// Accepts the findings of `vector` that have this `hash`, before they stop it. The Stage need not ask for that vector yet;
-    /// if it has aborted it, the same write retries it. On a cluster `by` has to be the caller, and an approver (D189).
-    ///
-    /// # Errors
-    ///
-    /// A [`Refusal`] if `hash` is malformed, if the Stage does not exist, or if delivery has not acted on the abort yet.
-    pub async fn accept_findings(
-        &self,
-        stage: &StageName,
-        vector: &str,
-        hash: &str,
-        by: &str,
-    ) -> Result<Arc<Stage>, Refusal> {
-        ensure_hash(stage, hash)?;
-        let acceptance = Acceptance { vector: vector.into(), findings: hash.into(), by: by.into() };
-        operate(|| async {
-            let view = self.view(stage).await?;
-            // A repeated request must not retry a vector that has failed since.
-            if view.stage.value(&ACCEPTED).is_some_and(|stored| stored.vector == vector && stored.findings == hash) {
-                return Ok(Ok(view.stage));
-            }
-            if is_aborted(&view, vector) {
-                ensure_traffic_is_back(&view)?;
-            }
-            Ok(self.store_acceptance(&view, &acceptance).await)
-        })
-        .await
-    }
-
-    /// Accepts all that `vector` takes from a running installation as the first release of a Stage. The Stage need not ask
-    /// for that vector yet; if it has aborted it, the same write retries it. A Stage with an active vector has nothing left to
-    /// adopt, and is not written. On a cluster `by` has to be the caller, and an approver.
-    ///
-    /// # Errors
-    ///
-    /// A [`Refusal`] if the Stage does not exist, or if delivery has not acted on the abort yet.
-    pub async fn accept_adoption(&self, stage: &StageName, vector: &str, by: &str) -> Result<Edited<Stage>, Refusal> {
-        let acceptance = Acceptance { vector: vector.into(), findings: Acceptance::ADOPTION.into(), by: by.into() };
-        operate(|| async {
-            let view = self.view(stage).await?;
-            let is_stored = view.stage.value(&ACCEPTED).as_ref() == Some(&acceptance);
-            let is_retry = is_aborted(&view, vector);
-            if view.has_served() || (is_stored && !is_retry) {
-                return Ok(Ok(Edited { object: view.stage, changed: false }));
-            }
-            if is_retry {
-                ensure_traffic_is_back(&view)?;
-            }
-            let written = self.store_acceptance(&view, &acceptance).await;
-            Ok(written.map(|object| Edited { object, changed: true }))
         })
         .await
     }

@@ -9,9 +9,10 @@ mod overrides;
 mod records;
 mod rollout;
 
+pub use self::acceptance::{accept_adoption, accept_findings};
 pub use self::freeze::freeze_environment;
 pub use self::overrides::{MAX_OVERRIDE, OverrideFor};
-pub use self::records::CheckReport;
+pub use self::records::{CheckReport, cast_vote};
 use super::snapshot::StageView;
 use super::{Policies, StageName, load};
 use crate::kernel::{Classified, Reader, Reconciler, RefusalClass};

@@ -103,52 +103,52 @@ pub(super) fn ensure_pending(view: &StageView, promotion: &VectorPromotion) -> R
     Err(refused("NotWaiting", message))
 }
 
+/// Casts the vote of `author` for a promotion, unless they have. Returns `None` if its Stage has no gate `approvals`.
+///
+/// # Errors
+///
+/// A [`Refusal`] if the promotion has started, or if the vote would count for no gate.
+pub async fn cast_vote(
+    policies: &Reconciler<Policies>,
+    promotion: &VectorPromotion,
+    author: &Author,
+    comment: &str,
+) -> Result<Option<Edited<GateRecord>>, Refusal> {
+    let (view, uid) = (policies.view(&StageName::target_of(promotion)).await?, promotion.uid().unwrap_or_default());
+    let gates: Vec<_> =
+        view.policies.iter().flat_map(Policy::gates).filter_map(|gate| gate.approvals.as_ref()).collect();
+    let author = with_groups(author, gates.iter().flat_map(|gate| &gate.groups));
+    if let Some(cast) = view.records.of(RecordType::Vote, &uid).find(|vote| vote.spec.author == author) {
+        return Ok(Some(Edited { object: cast.clone(), changed: false }));
+    }
+    if let Some(policy) =
+        view.unknown_policy().filter(|_| gates.iter().all(|it| counts(it, promotion, &author).is_err()))
+    {
+        let message = format!(
+            "no vote for promotion {} can be cast while policy {policy} is missing or unreadable: approve it again once that is fixed",
+            Key::of(promotion)
+        );
+        return Err(refused("VoteWouldNotCount", message));
+    }
+    let Some(counted) = gates.iter().map(|gate| counts(gate, promotion, &author)).min() else { return Ok(None) };
+    ensure_pending(&view, promotion)?;
+    counted.map_err(|why| {
+        refused(
+            "VoteWouldNotCount",
+            format!(
+                "the vote for promotion {} would not count, because {why}: ask another approver",
+                Key::of(promotion)
+            ),
+        )
+    })?;
+    let mut spec = spec(RecordType::Vote, view.name.to_string(), &promotion.spec.vector, uid, author);
+    spec.reason = check_reason(comment, false)?;
+    Ok(Some(Edited { object: policies.record(&view, spec).await?, changed: true }))
+}
+
 impl Reconciler<Policies> {
     pub(super) async fn record(&self, view: &StageView, spec: GateRecordSpec) -> Result<Arc<GateRecord>, Refusal> {
         Ok(self.store().create(&named(&view.name.project, spec, &view.records, self.clock().now())).await?)
-    }
-
-    /// Casts the vote of `author` for a promotion, unless they have. Returns `None` if its Stage has no gate `approvals`.
-    ///
-    /// # Errors
-    ///
-    /// A [`Refusal`] if the promotion has started, or if the vote would count for no gate.
-    pub async fn vote(
-        &self,
-        promotion: &VectorPromotion,
-        author: &Author,
-        comment: &str,
-    ) -> Result<Option<Edited<GateRecord>>, Refusal> {
-        let (view, uid) = (self.view(&StageName::target_of(promotion)).await?, promotion.uid().unwrap_or_default());
-        let gates: Vec<_> =
-            view.policies.iter().flat_map(Policy::gates).filter_map(|gate| gate.approvals.as_ref()).collect();
-        let author = with_groups(author, gates.iter().flat_map(|gate| &gate.groups));
-        if let Some(cast) = view.records.of(RecordType::Vote, &uid).find(|vote| vote.spec.author == author) {
-            return Ok(Some(Edited { object: cast.clone(), changed: false }));
-        }
-        if let Some(policy) =
-            view.unknown_policy().filter(|_| gates.iter().all(|it| counts(it, promotion, &author).is_err()))
-        {
-            let message = format!(
-                "no vote for promotion {} can be cast while policy {policy} is missing or unreadable: approve it again once that is fixed",
-                Key::of(promotion)
-            );
-            return Err(refused("VoteWouldNotCount", message));
-        }
-        let Some(counted) = gates.iter().map(|gate| counts(gate, promotion, &author)).min() else { return Ok(None) };
-        ensure_pending(&view, promotion)?;
-        counted.map_err(|why| {
-            refused(
-                "VoteWouldNotCount",
-                format!(
-                    "the vote for promotion {} would not count, because {why}: ask another approver",
-                    Key::of(promotion)
-                ),
-            )
-        })?;
-        let mut spec = spec(RecordType::Vote, view.name.to_string(), &promotion.spec.vector, uid, author);
-        spec.reason = check_reason(comment, false)?;
-        Ok(Some(Edited { object: self.record(&view, spec).await?, changed: true }))
     }
 
     /// Records a report for a check of the Stage's current step, or else for a gate.

@@ -24,7 +24,7 @@ use konfidence_sdk::history::Histories;
 use konfidence_sdk::kernel::{Domain, Reconciler, Runner, WatchOver};
 use konfidence_sdk::landscape::{self, Landscapes};
 use konfidence_sdk::policy::Policies;
-use konfidence_sdk::project::{Project, Request};
+use konfidence_sdk::project::{Place, Project, Request};
 use konfidence_sdk::promotion::{Phase, Promotions};
 use konfidence_sdk::store::{Key, MemoryStore, Namespace, ObjectStore, Query, RecordingStore};
 use konfidence_sdk::types::delivery::DeploymentTarget;
@@ -223,7 +223,15 @@ impl Fleet {
     /// Rolls back, and returns the warnings.
     fn roll_back(&self, place: &str) -> Option<Vec<String>> {
         let (stage, app) = place.split_once('/').unwrap();
-        Some(block_on(self.project().roll_back(stage, app, None, &Request::by("anna").comment("slow"))).ok()?.warnings)
+        Some(
+            block_on(self.project().roll_back(
+                Place { landscape: stage, name: app },
+                None,
+                &Request::by("anna").comment("slow"),
+            ))
+            .ok()?
+            .warnings,
+        )
     }
 
     /// Returns the conditions of a place, and its offers.

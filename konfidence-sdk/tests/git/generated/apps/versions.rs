@@ -2,8 +2,8 @@
 
 use futures::executor::block_on;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
-use konfidence_sdk::project::Project;
 use konfidence_sdk::project::versions::{Review, VersionTable};
+use konfidence_sdk::project::{Place, Project};
 use konfidence_sdk::store::{ObjectStore, Query, RecordingStore};
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::policy::Author;
@@ -22,7 +22,7 @@ impl Fleet {
     }
 
     fn review(&self, app: &str) -> Review {
-        block_on(self.project().candidates(app, "prod")).unwrap().remove(0)
+        block_on(self.project().candidates(Place { landscape: "prod", name: app })).unwrap().remove(0)
     }
 }
 

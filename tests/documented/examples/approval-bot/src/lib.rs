@@ -4,7 +4,7 @@
 mod tests;
 
 use konfidence_sdk::project::versions::Review;
-use konfidence_sdk::project::{Project, ProjectError, ReleaseStore, Request};
+use konfidence_sdk::project::{Place, Project, ProjectError, ReleaseStore, Request};
 
 /// Approves each version that waits for `stage` and has no warning, and returns their titles. The others are left to a person.
 ///
@@ -18,7 +18,7 @@ pub async fn approve_harmless(
     let table = project.versions().await?.unwrap_or_default();
     let mut approved = Vec::new();
     for review in table.decisions.into_iter().filter(|review| review.stage == stage && is_harmless(review)) {
-        match project.approve_version(&review.app, stage, &review.version, &request).await {
+        match project.approve_version(Place { landscape: stage, name: &review.app }, &review.version, &request).await {
             Ok(_) => approved.push(review.title),
             // Something has changed since the review was read, or needs a person's consent. The next run looks again.
             Err(

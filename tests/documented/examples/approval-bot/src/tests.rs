@@ -5,7 +5,7 @@ mod shop;
 use std::sync::Arc;
 
 use futures::executor::block_on;
-use konfidence_sdk::project::{Project, ProjectError, ProjectOverlay};
+use konfidence_sdk::project::{Place, Project, ProjectError, ProjectOverlay};
 use konfidence_sdk::store::{MockObjectStore, ObjectRef, StoreError};
 
 use self::shop::Shop;
@@ -27,7 +27,7 @@ fn a_version_is_approved_once_prod_has_its_configuration() {
 fn the_bot_waits_for_the_whole_comparison() {
     let shop = Shop::new();
     shop.commit("dev", "tag: v2");
-    let mut review = block_on(shop.project.candidate("cart", "prod", "v2")).unwrap();
+    let mut review = block_on(shop.project.candidate(Place { landscape: "prod", name: "cart" }, "v2")).unwrap();
     review.configuration.as_mut().unwrap().is_complete = false;
     assert!(!is_harmless(&review));
     review.configuration = None;

@@ -1,0 +1,189 @@
+//! The operations of a [`Project`] that write a policy: freeze, unfreeze and lift.
+
+use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::internal::marks::apps::InGit;
+use konfidence_sdk_core::policy::{GateKind, StageName};
+use konfidence_types::GoDuration;
+use konfidence_types::policy::{PolicyTarget, StagePolicy};
+
+use super::entry::Entry;
+#[cfg(feature = "git")]
+use super::versions::State;
+use super::{Place, Project, ProjectError, Recorded, ReleaseStore, Request};
+use crate::store::Key;
+
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
+    /// Blocks all promotions to a Stage, until it is [unfrozen](Self::unfreeze) or for the time of
+    /// [`Request::lasting`]. Needs the feature `policy`.
+    ///
+    /// The freeze holds once the returned policy has the condition `Enforced`. The result warns of what a freeze does
+    /// not stop: a rollout that is under way, and another tool that updates the Stage's versions in git.
+    ///
+    /// # Errors
+    /// - [`ProjectError::Policy`] if the Stage does not exist, if it is already frozen for longer, or if `request` has
+    ///   no comment.
+    /// - [`ProjectError::Invalid`] if the freeze would last no time.
+    /// - [`ProjectError::Store`] if the user may not write policies. A failed read for the warnings is not an error.
+    pub async fn freeze(&self, place: Place<'_>, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+        Box::pin(self.entry(request.is_dry_run).freeze(&only(place), request)).await
+    }
+
+    /// Freezes all Stages of a Landscape, also those that are created later. Needs the feature `policy`.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`freeze`](Self::freeze).
+    pub async fn freeze_landscape(
+        &self,
+        landscape: &str,
+        request: &Request,
+    ) -> Result<Recorded<StagePolicy>, ProjectError> {
+        Box::pin(self.entry(request.is_dry_run).freeze(&PolicyTarget::new(landscape, Vec::new()), request)).await
+    }
+
+    /// Ends the [freeze](Self::freeze) of a Stage. Needs the feature `policy`.
+    ///
+    /// The result warns of each other freeze that still holds the Stage. With the feature `git`, it also names each
+    /// version that is now released without a further decision.
+    ///
+    /// # Errors
+    /// [`ProjectError::Policy`] if the Stage itself is not frozen, and [`ProjectError::Store`] if the user may not
+    /// write policies.
+    pub async fn unfreeze(&self, place: Place<'_>, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+        Box::pin(self.end_freeze(&only(place), request)).await
+    }
+
+    /// Ends the [freeze of a Landscape](Self::freeze_landscape). Needs the feature `policy`.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`unfreeze`](Self::unfreeze).
+    pub async fn unfreeze_landscape(
+        &self,
+        landscape: &str,
+        request: &Request,
+    ) -> Result<Recorded<StagePolicy>, ProjectError> {
+        Box::pin(self.end_freeze(&PolicyTarget::new(landscape, Vec::new()), request)).await
+    }
+
+    /// Removes the StagePolicy named `policy`, so that its gates no longer block promotions. Needs the feature `policy`.
+    ///
+    /// Deleting a policy is not enough, because its Stages then stay closed. This method also works for a policy that
+    /// was already deleted. The result warns of each rollout that keeps the policy's steps and checks.
+    ///
+    /// # Errors
+    /// [`ProjectError::Policy`] if neither the policy nor a Stage that it has closed exists, and
+    /// [`ProjectError::Store`] if the user may not write policies.
+    pub async fn lift(&self, policy: &str, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+        Box::pin(self.entry(request.is_dry_run).lift(policy, request)).await
+    }
+
+    async fn end_freeze(
+        &self,
+        target: &PolicyTarget,
+        request: &Request,
+    ) -> Result<Recorded<StagePolicy>, ProjectError> {
+        // The versions are read first, because their releases may start at once.
+        #[cfg(feature = "git")]
+        let released = if request.is_prediction { Ok(Vec::new()) } else { self.behind_gates(target).await };
+        let entry = self.entry(request.is_dry_run);
+        let policy = entry.policies().unfreeze(&self.name, target, &request.author.name).await?;
+        let recorded = Recorded::written(policy).with_warnings(entry.other_freezes(target).await);
+        #[cfg(feature = "git")]
+        let recorded = recorded.with_warnings(released);
+        Ok(recorded)
+    }
+
+    /// Returns a sentence about each version that waits for no person, but for the gates of `target` or for its source.
+    #[cfg(feature = "git")]
+    async fn behind_gates(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
+        let table = self.versions().await?.unwrap_or_default();
+        let mut sentences = Vec::new();
+        for row in &table.rows {
+            let cells = table.stages.iter().zip(&row.cells).filter_map(|(stage, cell)| Some((stage, cell.as_ref()?)));
+            for (stage, cell) in cells.filter(|(stage, cell)| target.covers(stage, &cell.stage_name)) {
+                let waiting =
+                    cell.next.iter().filter(|next| matches!(next.state, State::WaitsForGates | State::WaitsForSource));
+                sentences.extend(waiting.map(|next| {
+                    format!("{} {} now goes to {stage}, unless another gate holds it", row.name, next.version)
+                }));
+            }
+        }
+        Ok(sentences)
+    }
+}
+
+impl Entry<'_> {
+    async fn freeze(self, target: &PolicyTarget, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+        if request.duration == Some(GoDuration::ZERO) {
+            return Err(ProjectError::Invalid("a freeze of 0s would stop nothing: give a longer time, or none".into()));
+        }
+        let policies = self.policies();
+        let until = request.duration.map(|duration| after(policies.clock().now(), duration.as_signed_duration()));
+        let policy = policies.freeze(self.project, target, &request.author.name, &request.comment, until).await?;
+        Ok(Recorded::written(policy)
+            .with_warnings(self.other_updaters(target).await)
+            .with_warnings(self.running_rollouts(target).await))
+    }
+
+    async fn lift(self, name: &str, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+        // Afterwards, the Stages no longer name the policy.
+        let rollouts = self.rollouts_under(name).await;
+        let policy = self.policies().lift(&Key::new(self.project, name), &request.author.name).await?;
+        Ok(Recorded::written(policy).with_warnings(rollouts))
+    }
+
+    async fn other_updaters(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
+        let mut stages = self.policies().stages(self.project).await?;
+        stages.retain(|(name, stage)| covers(target, name) && InGit::of(&**stage).is_read_only);
+        let warnings = stages
+            .iter()
+            .map(|(name, _)| format!("another updater writes {name}, and a freeze does not stop that one"));
+        Ok(warnings.collect())
+    }
+
+    async fn running_rollouts(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
+        let mut warnings = Vec::new();
+        for gates in self.policies().overview(self.project).await? {
+            let has_users = gates.rollout.is_some_and(|rollout| rollout.traffic > 0 && !rollout.is_watched);
+            if has_users && covers(target, &gates.stage) {
+                warnings.push(format!("the rollout in {} goes on; {}", gates.stage, how_to_abort(&gates.stage)));
+            }
+        }
+        Ok(warnings)
+    }
+
+    async fn other_freezes(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
+        let mut warnings = Vec::new();
+        let all = self.policies().overview(self.project).await?;
+        for gates in all.iter().filter(|gates| covers(target, &gates.stage)) {
+            let freezes = gates.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
+            warnings.extend(
+                freezes.map(|gate| format!("by policy {}, {} is still {}", gate.policy, gates.stage, gate.message)),
+            );
+        }
+        Ok(warnings)
+    }
+
+    async fn rollouts_under(&self, policy: &str) -> Result<Vec<String>, ProjectError> {
+        let mut warnings = Vec::new();
+        for gates in self.policies().overview(self.project).await? {
+            let is_running = gates.rollout.is_some_and(|rollout| rollout.failure.is_none());
+            if is_running && gates.policies.iter().any(|name| name == policy) {
+                let stage = &gates.stage;
+                warnings.push(format!("the rollout in {stage} keeps its steps and checks; {}", how_to_abort(stage)));
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+fn only(place: Place<'_>) -> PolicyTarget {
+    PolicyTarget::new(place.landscape, vec![place.name.to_owned()])
+}
+
+fn covers(target: &PolicyTarget, stage: &StageName) -> bool {
+    target.covers(&stage.landscape, &stage.name)
+}
+
+fn how_to_abort(stage: &StageName) -> String {
+    format!("`konfidence abort stage/{stage} -n {}` ends it", stage.project)
+}

@@ -1,0 +1,126 @@
+//! Freezes, overrides and reports for an app, and places that do not exist.
+
+use std::time::Duration;
+
+use futures::executor::block_on;
+use konfidence_sdk::project::{Place, Project, ProjectError, Request, TestProject};
+use konfidence_sdk::store::{Fault, FaultyStore, Key, ObjectStore, Patch, Verb};
+use konfidence_sdk::types::policy::StagePolicy;
+use konfidence_sdk::types::{GoDuration, Landscape};
+use serde_json::{Value, json};
+
+const DEV: Place<'_> = Place { landscape: "dev", name: "cart" };
+const PROD: Place<'_> = Place { landscape: "prod", name: "cart" };
+
+/// Returns a project whose prod needs no approval.
+fn shop() -> TestProject {
+    let file = "project: shop
+git: {url: 'https://git.example/shop'}
+stages: {dev: {}, prod: {approval: false}}
+apps: [{fields: [{file: '{app}/{stage}.yaml', path: tag}]}]";
+    block_on(TestProject::new(file, &[("cart/dev.yaml", "tag: 1.0.0"), ("cart/prod.yaml", "tag: 1.0.0")])).unwrap()
+}
+
+fn anna() -> Request {
+    Request::by("anna").comment("incident")
+}
+
+/// Returns the version in prod after five minutes.
+fn prod_later(shop: &TestProject) -> String {
+    block_on(shop.advance(Duration::from_mins(5))).unwrap();
+    block_on(shop.version(PROD)).unwrap()
+}
+
+/// Returns a project in which 1.1.0 waits behind a freeze of prod.
+fn frozen(request: &Request) -> TestProject {
+    let shop = shop();
+    block_on(shop.project().freeze(PROD, request)).unwrap();
+    block_on(shop.commit(DEV, "1.1.0")).unwrap();
+    assert_eq!(prod_later(&shop), "1.0.0");
+    shop
+}
+
+#[test]
+fn unfreeze_names_the_version_that_it_releases() {
+    let shop = frozen(&anna());
+    for (is_dry_run, version) in [(true, "1.0.0"), (false, "1.1.0")] {
+        let ended = block_on(shop.project().unfreeze(PROD, &anna().dry_run(is_dry_run))).unwrap();
+        assert_eq!(ended.warnings, ["cart 1.1.0 now goes to prod, unless another gate holds it"]);
+        assert_eq!(prod_later(&shop), version);
+    }
+}
+
+#[test]
+fn a_freeze_lasts_as_long_as_its_request_says() {
+    let shop = frozen(&anna().lasting(GoDuration::from_secs(7 * 60)));
+    assert_eq!(prod_later(&shop), "1.1.0");
+    let empty = block_on(shop.project().freeze(PROD, &anna().lasting(GoDuration::ZERO)));
+    assert!(matches!(empty, Err(ProjectError::Invalid(_))), "{empty:?}");
+}
+
+#[test]
+fn v56_a_freeze_warns_of_another_updater() {
+    let shop = shop();
+    let stage = block_on(shop.project().stage(PROD)).unwrap();
+    let patch = Patch::edit(&*stage, |stage| {
+        let mark = stage.metadata.annotations.as_mut().unwrap().get_mut("konfidence.cloud/in-git").unwrap();
+        let mut in_git: Value = mark.parse().unwrap();
+        in_git["isReadOnly"] = json!(true);
+        *mark = in_git.to_string();
+    });
+    block_on(shop.project().store().patch(&Key::of(&*stage), &patch)).unwrap();
+    let warnings = |place| block_on(shop.project().freeze(place, &anna())).unwrap().warnings;
+    assert_eq!(warnings(PROD), ["another updater writes prod/cart, and a freeze does not stop that one"]);
+    assert!(warnings(DEV).is_empty());
+}
+
+#[test]
+fn d290_a_forbidden_read_for_a_warning_stops_no_freeze() {
+    let shop = shop();
+    let store = FaultyStore::new(shop.project().store().clone(), 0);
+    store.fail_next::<Landscape>(Verb::List, Fault::Forbidden);
+    store.fail_next::<StagePolicy>(Verb::List, Fault::Forbidden);
+    let frozen = block_on(Project::open(store.clone(), "shop").freeze(PROD, &anna())).unwrap();
+    assert_eq!(store.injected().len(), 2);
+    assert!(frozen.warnings[0].starts_with("some warnings may be missing: "), "{:?}", frozen.warnings);
+    block_on(shop.commit(DEV, "1.1.0")).unwrap();
+    assert_eq!(prod_later(&shop), "1.0.0");
+}
+
+#[test]
+fn an_override_lets_only_the_named_version_through() {
+    let shop = frozen(&anna());
+    let overriding =
+        |version| block_on(shop.project().override_version(PROD, &["emergency"], &anna().reviewed(version)));
+    assert!(matches!(overriding("1.2.0"), Err(ProjectError::Policy(_))));
+    overriding("1.1.0").unwrap();
+    assert_eq!(prod_later(&shop), "1.1.0");
+}
+
+#[test]
+fn a_report_takes_the_version_of_an_app() {
+    let shop = shop();
+    let spec = json!({"target": {"landscape": "prod"}, "gates": [{"name": "ticket", "reported": {"users": ["anna"]}}]});
+    let policy = json!({"metadata": {"namespace": "shop", "name": "tickets"}, "spec": spec});
+    shop.project().store().insert_raw::<StagePolicy>(policy).unwrap();
+    block_on(shop.commit(DEV, "1.1.0")).unwrap();
+    assert_eq!(prod_later(&shop), "1.0.0");
+    block_on(shop.project().report(PROD, "ticket", "1.1.0", true, &anna())).unwrap();
+    assert_eq!(prod_later(&shop), "1.1.0");
+}
+
+#[test]
+fn a_pause_is_refused_for_another_vector() {
+    let paused = block_on(shop().project().pause_rollout(PROD, &anna().reviewed("0.9.0")));
+    assert!(matches!(paused, Err(ProjectError::OtherVector { .. })), "{paused:?}");
+}
+
+#[test]
+fn a_misspelt_place_is_an_error() {
+    let shop = Project::open(shop().project().store().clone(), "shop");
+    let kart = Place { name: "kart", ..PROD };
+    assert_eq!(block_on(shop.stage(PROD)).unwrap().metadata.name.as_deref(), Some("cart"));
+    assert!(matches!(block_on(shop.stage(kart)), Err(ProjectError::UnknownStage { .. })));
+    assert_eq!(block_on(shop.candidates(PROD)).unwrap(), []);
+    assert!(matches!(block_on(shop.candidates(kart)), Err(ProjectError::UnknownApp { .. })));
+}
