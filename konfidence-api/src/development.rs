@@ -53,8 +53,8 @@ impl Development {
     }
 
     /// Replaces the system's clock.
-    pub fn with_clock(mut self, clock: Arc<dyn Clock>) -> Self {
-        self.0.context.clock = clock;
+    pub fn with_clock(mut self, clock: impl Clock + 'static) -> Self {
+        self.0.context.clock = Arc::new(clock);
         self
     }
 

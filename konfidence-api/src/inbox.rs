@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk::pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::versions::StageState;
-use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_sdk::types::pipeline::{self, Preparation};
 use konfidence_sdk::types::upgrade::{UpgradeCondition, UpgradeRun};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk::{ResourceExt, Timestamp};
+use konfidence_sdk_core::promotion::awaits_clearance;
+use konfidence_sdk_pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
 
 use crate::act::{Action, Operation};
 use crate::problem::Answer;

@@ -1,10 +1,11 @@
 //! The versions and candidates of a project that is released through git. Pages and routes both read them here, with the same permissions.
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, reviews_of};
+use konfidence_sdk::project::versions::internal::reviews_of;
 use konfidence_sdk::project::versions::{Review, VersionTable};
-use konfidence_sdk::promotion::Phase;
 use konfidence_sdk::types::{TargetRef, VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk_core::promotion::Phase;
+use konfidence_sdk_git::project::internal::LandscapeStage;
 
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Call};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
-pub(crate) use konfidence_sdk::store::engine::MAX_DEPTH;
+pub(crate) use konfidence_sdk_core::store::engine::MAX_DEPTH;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::map::Entry;
 use serde_json::{Map, Value};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::Router;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::store::engine::{Engine, Options, seeded};
+use konfidence_sdk_core::store::engine::{Engine, Options, seeded};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 

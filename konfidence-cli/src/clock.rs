@@ -8,7 +8,7 @@ use http::HeaderMap;
 use jiff::Timestamp;
 use jiff::tz::Offset;
 use konfidence_apiserver::CLOCK_HEADER;
-use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
+use konfidence_sdk_core::clock::{Clock, ScaledClock, SystemClock};
 use kube::Client;
 
 /// Accepted speeds. At the highest a day takes less than a second.

@@ -263,7 +263,7 @@ pub(crate) fn names_no_object(status: &Status) -> bool {
 #[cfg(test)]
 mod tests {
     use konfidence_apiserver::ApiServer;
-    use konfidence_sdk::clock::{ScaledClock, SystemClock};
+    use konfidence_sdk_core::clock::{ScaledClock, SystemClock};
 
     use super::*;
     use crate::embedded::in_process;

@@ -9,9 +9,9 @@ use clap::builder::styling::AnsiColor;
 #[cfg(feature = "full")]
 use comfy_table::{Table, presets};
 use erased_serde::Serialize;
-#[cfg(feature = "full")]
-use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk_base::text::OneLine;
+#[cfg(feature = "full")]
+use konfidence_sdk_core::promotion::split_vector;
 
 use crate::failure::Failure;
 #[cfg(feature = "full")]

@@ -2,13 +2,13 @@
 
 use clap::{Args, ValueEnum};
 use jiff::{SignedDuration, Timestamp, civil, tz::TimeZone};
-use konfidence_sdk::application::services::Provenance;
-use konfidence_sdk::clock::parse_duration;
-use konfidence_sdk::history::{Unit, outcome, serving_at};
 use konfidence_sdk::project::versions::Versions;
-use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::store::{ObjectStore, StoreError};
 use konfidence_sdk::text::OneLine;
+use konfidence_sdk_application::services::Provenance;
+use konfidence_sdk_core::clock::parse_duration;
+use konfidence_sdk_core::promotion::split_vector;
+use konfidence_sdk_history::{Unit, outcome, serving_at};
 use konfidence_types::Time;
 use konfidence_types::history::Release;
 use serde::Serialize;

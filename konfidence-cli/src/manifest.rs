@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use konfidence_sdk::upgrade::validate;
-use konfidence_sdk::yaml;
+use konfidence_sdk_core::upgrade::validate;
+use konfidence_sdk_core::yaml;
 use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::UpgradePlan;
 use kube::api::{Patch, PatchParams};

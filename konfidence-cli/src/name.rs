@@ -1,8 +1,8 @@
 //! Parsers of names and texts of the command line, so that every command refuses invalid ones before it sends a request.
 
-use konfidence_sdk::naming::{check_namespace_name, check_object_name};
-use konfidence_sdk::promotion::is_version;
-use konfidence_sdk::registry::vector::check_name;
+use konfidence_sdk_core::naming::{check_namespace_name, check_object_name};
+use konfidence_sdk_core::promotion::is_version;
+use konfidence_sdk_core::registry::vector::check_name;
 
 pub(crate) use crate::input::{path, text};
 use crate::kind::Kind;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use konfidence_sdk::notification::TEST;
+use konfidence_sdk_notification::TEST;
 use konfidence_types::Conditions;
 use konfidence_types::condition_type::READY;
 use konfidence_types::notification::Notifier;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use futures::future::join_all;
-use konfidence_sdk::policy::{StageName, has_rollout};
 use konfidence_sdk::project::Place;
 use konfidence_sdk::project::versions::internal::is_through_git;
-use konfidence_sdk::promotion::{awaits_clearance, awaits_source};
+use konfidence_sdk_core::policy::{StageName, has_rollout};
+use konfidence_sdk_core::promotion::{awaits_clearance, awaits_source};
 use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;

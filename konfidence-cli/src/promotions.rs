@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use clap::Args;
 use futures::TryFutureExt;
-use konfidence_sdk::git::project::versions_in_name;
-use konfidence_sdk::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::{Endorsed, Request};
-use konfidence_sdk::promotion::{Phase, awaits_clearance};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
+use konfidence_sdk_core::promotion::{Phase, awaits_clearance};
+use konfidence_sdk_git::project::versions_in_name;
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 

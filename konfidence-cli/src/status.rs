@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use konfidence_sdk::delivery::remote::where_to_look;
-use konfidence_sdk::delivery::{release_steps, stage_reports};
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::policy::{GateState, StageGates};
 use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::project::{self, ProjectError};
-use konfidence_sdk::promotion::{
+use konfidence_sdk::store::StoreError;
+use konfidence_sdk_core::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
-use konfidence_sdk::store::StoreError;
+use konfidence_sdk_delivery::remote::where_to_look;
+use konfidence_sdk_delivery::{release_steps, stage_reports};
 use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
@@ -446,7 +446,8 @@ mod tests {
         store.insert_raw::<Landscape>(landscape).expect("a landscape");
         let landscapes = Landscapes::over(store.clone(), Settings::default());
         landscapes.reconcile(&konfidence_sdk::store::Key::new("bakery", "eu")).await.expect("its namespace");
-        let metadata = json!({"namespace": konfidence_sdk::naming::managed_namespace("bakery", "eu"), "name": "dev"});
+        let metadata =
+            json!({"namespace": konfidence_sdk_core::naming::managed_namespace("bakery", "eu"), "name": "dev"});
         let status = json!({"active": active, "conditions": conditions.collect::<Vec<_>>()});
         store
             .insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": "menu:1"}, "status": status}))

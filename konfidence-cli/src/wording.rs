@@ -4,8 +4,8 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use konfidence_sdk::git::project::TEMPLATE;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk_git::project::TEMPLATE;
 use konfidence_types::VectorTemplate;
 use konfidence_types::git::RECORD_TAGS;
 

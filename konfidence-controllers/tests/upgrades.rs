@@ -11,13 +11,13 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use konfidence_controllers::metrics::Metrics;
 use konfidence_kube::process::Controller;
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::sim::kratix;
 use konfidence_sdk::types::kratix::ResourceBinding;
 use konfidence_sdk::types::upgrade::{
     RolloutGroup, RunState, UpgradeCondition, UpgradePlan, UpgradePlanSpec, UpgradeRun, UpgradeRunSpec, annotation,
 };
 use konfidence_sdk::types::{VectorTemplate, crds};
 use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
+use konfidence_sdk_sim::kratix;
 use kube::{CustomResourceExt, ResourceExt};
 use serde_json::json;
 use tokio::time::sleep;

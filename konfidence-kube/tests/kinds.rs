@@ -11,12 +11,12 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_kube::process::{Controller, Tuning, Waker};
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::clock::{ScaledClock, SystemClock};
 use konfidence_sdk::kernel::{
     Background, CacheScope, CheckResult, Decision, Domain, Facts, JobState, KindUse, KindVisitor, NoCheck, NoEffect,
     Plan, Reader, Seen, domain_store, keys,
 };
 use konfidence_sdk::store::{Index, Key, Object, ObjectStore, Patch, Query, StoreError, Version};
+use konfidence_sdk_core::clock::{ScaledClock, SystemClock};
 use kube::core::{PartialObjectMeta, Selector};
 use kube::{CustomResource, CustomResourceExt, ResourceExt};
 use schemars::JsonSchema;

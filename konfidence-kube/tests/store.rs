@@ -15,11 +15,11 @@ use http::StatusCode;
 use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::event::{Event, EventSink};
-use konfidence_sdk::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_CONFIG};
 use konfidence_sdk::store::{
     Key, ObjectRef, ObjectStore, ObjectWatch, Patch, Precondition, Query, StoreError, Version,
 };
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorTemplate, crds};
+use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_CONFIG};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 use tokio::time::Instant;

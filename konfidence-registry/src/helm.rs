@@ -5,8 +5,8 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 use std::{env, fmt, fs, io};
 
-use konfidence_sdk::helm::{MAX_BYTES, Release};
-use konfidence_sdk::yaml;
+use konfidence_sdk_core::helm::{MAX_BYTES, Release};
+use konfidence_sdk_core::yaml;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::time::sleep;
@@ -63,7 +63,7 @@ impl HelmProgram {
 
     /// Runs it without the environment, and within `timeout` and 1 GiB of memory, because a tenant's chart is a program.
     ///
-    /// Its path has to be absolute then. [`confine_schemas`](konfidence_sdk::helm::confine_schemas) keeps it from making requests.
+    /// Its path has to be absolute then. [`confine_schemas`](konfidence_sdk_core::helm::confine_schemas) keeps it from making requests.
     #[must_use]
     pub fn confined(self, timeout: Duration) -> Self {
         Self { timeout: Some(timeout), ..self }

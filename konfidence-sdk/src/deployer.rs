@@ -18,5 +18,4 @@
 //!
 //! A team's own application needs no template: [`application`](crate::application) releases it under its own names.
 
-#[doc(inline)]
-pub use konfidence_sdk_deployer::*;
+pub use konfidence_sdk_deployer::Deployer;

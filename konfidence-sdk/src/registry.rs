@@ -1,13 +1,6 @@
-//! OCI registries as a port, and the formats that are stored in them.
+//! The trait for OCI registries, and the format of the vectors in them.
 //!
-//! ```text
-//!   vector  ocm  cosign             vectors, OCM components, signatures and attestations
-//!   RegistryExt  referrers          verified reads and whole pushes, with errors that name the repository
-//!   Registry  Cryptography          the ports; `konfidence-registry` implements them
-//!   Reference  Keyring  Manifest    where an artifact is, who may read it, and what it consists of
-//! ```
-//!
-//! This module serves several domains and knows none of them. [`MemoryRegistry`] implements the port without a network.
+//! `konfidence-registry` implements [`Registry`] and [`Cryptography`]. [`MemoryRegistry`] is a registry without a network.
 //!
 //! ```
 //! use konfidence_sdk::registry::{Artifact, Keyring, Logins, MemoryRegistry, Reference, RegistryExt};
@@ -22,5 +15,16 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(()) }).unwrap();
 //! ```
 
-#[doc(inline)]
-pub use konfidence_sdk_core::registry::*;
+#[cfg(feature = "test-util")]
+pub use konfidence_sdk_core::registry::FakeCryptography;
+pub use konfidence_sdk_core::registry::{
+    Access, Artifact, BlobStream, Bytes, Credential, Cryptography, Descriptor, Digest, ExposeSecret, Failure,
+    HostPolicy, Keyring, Location, Logins, Manifest, MemoryRegistry, Prefix, RawManifest, Reference, ReferenceError,
+    Registry, RegistryError, RegistryExt, Repository, SecretString, Target,
+};
+
+pub mod vector {
+    //! Vectors in a registry, and their content.
+
+    pub use konfidence_sdk_core::registry::vector::{Component, Content, StoredVector, Vector, read};
+}

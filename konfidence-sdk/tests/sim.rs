@@ -2,7 +2,7 @@
 
 #![allow(clippy::panic)] // how a test fails
 
-use konfidence_sdk::sim::{Disturbance, Scenario, Statistics, run};
+use konfidence_sdk_sim::{Disturbance, Scenario, Statistics, run};
 
 /// Lengths of worlds, in steps: short ones end in intermediate states, long ones accumulate history.
 const STEPS: [usize; 5] = [60, 120, 200, 400, 800];

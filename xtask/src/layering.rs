@@ -1,8 +1,10 @@
 //! Layering: crates depend on each other along the arrows of the architecture, types and rules depend on no network
 //! crate, no domain in the SDK's core imports another, and imports inside a crate with a table of layers point down.
+//! The SDK also exports only a limited number of names.
 
 mod domains;
 mod entries;
+mod exports;
 mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +76,7 @@ pub(crate) fn check_imports(root: &Path) -> TaskResult {
     let sdk = read_sources(&root.join("konfidence-sdk"))?;
     let domains = domains::discover(&sdk);
     violations.extend(imports_across(&sdk, &domains));
+    violations.extend(exports::violations(&sdk));
     violations.extend(wording::violations(root)?);
     violations.extend(entries::violations(root)?);
     for folder in [
@@ -144,15 +147,13 @@ fn leads_to(from: &str, to: &str) -> bool {
         let further = [
             ("konfidence-sdk-sim", "konfidence-sdk-landscape"),
             ("konfidence-sdk-application", "konfidence-sdk-impact"),
-            // It knows which images are databases.
-            ("konfidence-sdk-git", "konfidence-sdk-impact"),
         ];
         return further.contains(&(from, to))
             || ["konfidence-sdk-base", "konfidence-sdk-core", "konfidence-types"].contains(&to);
     } else if is_part(to) {
-        // `konfidence impact` can be built without the libraries that export these.
-        let is_of_impact = ["konfidence-sdk-base", "konfidence-sdk-impact", "konfidence-kube-access"].contains(&to);
-        return from == workspace::exporter(to) || (from == "konfidence-cli" && is_of_impact);
+        // Our own crates take from a library's parts what the library does not export.
+        let whole = workspace::exporter(to);
+        return from == whole || leads_to(from, whole);
     }
     let mut below = ARROWS.iter().filter(|(name, _)| *name == from).flat_map(|(_, below)| *below);
     below.any(|next| *next == to || leads_to(next, to))
@@ -303,7 +304,10 @@ mod tests {
             ("konfidence-sdk", "wire", Some("build"), 1),
             ("konfidence-sdk-delivery", "konfidence-sdk-core", None, 0),
             ("konfidence-sdk-delivery", "konfidence-sdk-deployer", None, 1),
-            ("konfidence-kube", "konfidence-sdk-core", None, 1),
+            ("konfidence-sdk-git", "konfidence-sdk-impact", None, 1),
+            ("konfidence-kube", "konfidence-sdk-core", None, 0),
+            ("konfidence-types", "konfidence-sdk-core", None, 1),
+            ("konfidence-registry", "konfidence-kube-access", None, 1),
             ("konfidence-oven", "konfidence-types", None, 1),
         ] {
             let dependencies = serde_json::json!([{"name": dependency, "kind": kind, "path": "."}, {"name": "serde"}]);

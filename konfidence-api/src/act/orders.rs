@@ -1,8 +1,8 @@
 //! The operations behind the operations of pipelines.
 
-use konfidence_sdk::pipeline::{self, Refusal, Subject, indexes};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_sdk::types::pipeline::{After, Approval, Decision, Mode, Order, Serving};
+use konfidence_sdk_pipeline::{self as pipeline, Refusal, Subject, indexes};
 
 use super::Done;
 use super::perform::{Performed, Performer, done};

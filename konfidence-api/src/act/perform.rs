@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
-use konfidence_sdk::policy::{Verifications, freeze_environment};
 use konfidence_sdk::project::{Place, ProjectError, Recorded};
-use konfidence_sdk::promotion::{Inbox, Snapshot, load};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
 use konfidence_sdk::upgrade::Upgrades;
-use konfidence_sdk::{BoxFuture, assembly, json};
+use konfidence_sdk::{BoxFuture, json};
+use konfidence_sdk_assembly as assembly;
+use konfidence_sdk_core::policy::{Verifications, freeze_environment};
+use konfidence_sdk_core::promotion::{Inbox, Snapshot, load};
 use serde_json::Value;
 
 use super::store::Acting;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use http::header::{ACCEPT, CONTENT_TYPE};
-use konfidence_sdk::condition::foreign;
+use konfidence_sdk_core::condition::foreign;
 use openidconnect::url::Url;
 use reqwest::RequestBuilder;
 use serde_json::Value;

@@ -2,11 +2,12 @@
 
 use std::cmp::Reverse;
 
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_read_only};
+use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::versions::{State, VersionTable, Versions};
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::types::delivery::ActiveVector;
 use konfidence_sdk::types::history::Release;
+use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
 
 use super::apps::{self, Decisions};

@@ -1,11 +1,12 @@
 //! The actions on an app's page. They open the dialogs of its Stages and flows there; the parameter `for` names the stage.
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::git::project::internal::flow_of;
 use konfidence_sdk::policy::StageGates;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_read_only};
+use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::VectorPromotion;
+use konfidence_sdk_git::project::internal::LandscapeStage;
+use konfidence_sdk_git::project::internal::flow_of;
 use maud::Markup;
 
 use super::dialog::Dialog;

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::application::impact::Direction;
-use konfidence_sdk::git::project::internal::Concerns;
 use konfidence_sdk::project::versions::Versions;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_through_git};
-use konfidence_sdk::registry::vector::{ConfigDifference, Difference};
+use konfidence_sdk::project::versions::internal::is_through_git;
 use konfidence_sdk::types::delivery::condition_type::IN_PLACE;
 use konfidence_sdk::types::{Stage, VectorPromotion, condition};
+use konfidence_sdk_application::impact::Direction;
+use konfidence_sdk_core::registry::vector::{ConfigDifference, Difference};
+use konfidence_sdk_git::project::internal::Concerns;
+use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
 
 use super::findings::{self, Consent};

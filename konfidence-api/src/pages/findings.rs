@@ -1,6 +1,6 @@
 //! The impact of a vector in a dialog, and its acceptance with an approval (D107, D189).
 
-use konfidence_sdk::application::impact::{Finding, Impact};
+use konfidence_sdk_application::impact::{Finding, Impact};
 use maud::{Markup, html};
 
 use super::text::capital;

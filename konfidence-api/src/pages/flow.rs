@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::project::versions::StageState;
-use konfidence_sdk::promotion::{
-    FlowState, Overrule, Phase, awaits_clearance, conditions_of, needs_approval, requires_approval,
-};
 use konfidence_sdk::types::{SourceRef, VectorPromotion, condition, condition_type};
 use konfidence_sdk::{ResourceExt, Timestamp};
+use konfidence_sdk_core::promotion::{
+    FlowState, Overrule, Phase, awaits_clearance, conditions_of, needs_approval, requires_approval,
+};
 use maud::{Markup, html};
 
 use super::differences::Differences;
@@ -210,7 +210,7 @@ fn decision(promotion: &VectorPromotion) -> Option<(&str, &str)> {
     }
     Some((
         &status.approval.as_ref()?.approved_by,
-        konfidence_sdk::promotion::approval_comment(promotion).unwrap_or_default(),
+        konfidence_sdk_core::promotion::approval_comment(promotion).unwrap_or_default(),
     ))
 }
 

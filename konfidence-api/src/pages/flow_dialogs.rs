@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::policy::{has_gone_back, is_marked};
-use konfidence_sdk::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
 use konfidence_sdk::types::{SourceRef, VectorPromotion, annotation, condition, condition_type};
 use konfidence_sdk::{ResourceExt, json};
+use konfidence_sdk_core::policy::{has_gone_back, is_marked};
+use konfidence_sdk_core::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
 use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects, note};

@@ -3,8 +3,8 @@
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::project::versions::StageState;
-use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig};
+use konfidence_sdk_core::promotion::FlowState;
 use maud::{Markup, html};
 
 use super::links::{end_link, end_name};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
-use konfidence_sdk::promotion::{FlowState, Phase, awaits_clearance, conditions_of, requires_approval};
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig, condition, condition_type};
+use konfidence_sdk_core::promotion::{FlowState, Phase, awaits_clearance, conditions_of, requires_approval};
 use maud::{Markup, html};
 
 use super::Page;

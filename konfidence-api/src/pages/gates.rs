@@ -1,10 +1,10 @@
 //! What the pages of pipelines share: revisions, the state of a stage, gates, and the next Preparation (W125, W126).
 
 use konfidence_sdk::kernel::Fact;
-use konfidence_sdk::pipeline::{GraphStage, NextPreparation, OpenPromotion, Pipelines};
 use konfidence_sdk::types::pipeline::condition_type::QUEUED;
 use konfidence_sdk::types::pipeline::{Conditions, Decision, Mode, Preparation, Serving};
 use konfidence_sdk::{ResourceExt, Timestamp};
+use konfidence_sdk_pipeline::{GraphStage, NextPreparation, OpenPromotion, Pipelines};
 use maud::{Markup, html};
 
 use super::facts::plain;

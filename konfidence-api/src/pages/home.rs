@@ -5,7 +5,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::StageState;
-use konfidence_sdk::project::versions::internal::LandscapeStage;
+use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
 
 use super::icons::icon;

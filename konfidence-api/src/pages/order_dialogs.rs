@@ -1,9 +1,9 @@
 //! The dialogs of pipelines, which each of their pages can open: the Order form, promoting, withdrawing and voting.
 
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::pipeline::Pipelines;
 use konfidence_sdk::types::pipeline::{Decision, Mode, Order, Preparation, Serving};
 use konfidence_sdk::{ResourceExt, json};
+use konfidence_sdk_pipeline::Pipelines;
 use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects, note};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::pipeline::{Deployment, Pipelines, RecordCheck, RecordState};
 use konfidence_sdk::types::pipeline::{Approval, Conditions, Decision, Mode, Order, Preparation, Serving};
+use konfidence_sdk_pipeline::{Deployment, Pipelines, RecordCheck, RecordState};
 use maud::{Markup, html};
 
 use super::gates::{QUEUE, exactly, gates, health, look_of, marks, next_preparation, preparation_link, queued, steps};

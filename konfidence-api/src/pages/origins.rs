@@ -1,14 +1,14 @@
 //! Who pushed a vector and each image that it changes, with links to the run and to the comparison (D141, D156).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::application::config::is_template_of_pushes;
-use konfidence_sdk::application::services::{Origins, Provenance};
 use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::store::{ObjectStore, Query};
 use konfidence_sdk::types::pushes::Origin;
 use konfidence_sdk::types::{Stage, VectorTemplate};
+use konfidence_sdk_application::config::is_template_of_pushes;
+use konfidence_sdk_application::services::{Origins, Provenance};
 use maud::{Markup, html};
 
 use super::text::sentence;

@@ -1,8 +1,8 @@
 //! The list of Products, and the page of one with the graph of its stages (W76).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::pipeline::{Graph, GraphStage, OpenPromotion, Pipelines, UserStep};
 use konfidence_sdk::types::pipeline::{Conditions, Product, condition_type};
+use konfidence_sdk_pipeline::{Graph, GraphStage, OpenPromotion, Pipelines, UserStep};
 use maud::{Markup, html};
 
 use super::gates::{health, look_of, marks, next_preparation, queued};

@@ -2,8 +2,8 @@
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::policy::{Reading, RolloutState, StageGates};
 use konfidence_sdk::types::policy::{Outcome, PREVIEW_HEADER};
+use konfidence_sdk_core::policy::{Reading, RolloutState, StageGates};
 use maud::{Markup, html};
 
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, WAITING, card, meter};

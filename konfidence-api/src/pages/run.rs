@@ -3,8 +3,8 @@
 use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::types::kratix::ResourceBinding;
 use konfidence_sdk::types::upgrade::{GroupStatus, ResourceRef, RunState, UpgradeCondition, UpgradeRun};
-use konfidence_sdk::upgrade::{EntryOutcome, GroupProgress};
 use konfidence_sdk::{ResourceExt, Timestamp};
+use konfidence_sdk_core::upgrade::{EntryOutcome, GroupProgress};
 use maud::{Markup, html};
 
 use super::parts::{

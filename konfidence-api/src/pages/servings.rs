@@ -1,8 +1,8 @@
 //! The list of Servings, and the page of one with its history (W126, W127).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::types::pipeline::{Conditions, EndReason, HistoryEntry, Serving, condition_type};
+use konfidence_sdk_application::services::Origins;
 use maud::{Markup, html};
 
 use super::gates::{QUEUE, marks, next_preparation, preparation_link, queued};

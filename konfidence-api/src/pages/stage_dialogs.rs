@@ -1,8 +1,9 @@
 //! The dialogs of a Stage. Each sends what it has shown, and stops offering its action when that changes (W64).
 
 use konfidence_sdk::policy::{RolloutState, StageGates};
-use konfidence_sdk::project::versions::internal::{in_git, is_of_app};
+use konfidence_sdk::project::versions::internal::is_of_app;
 use konfidence_sdk::types::Stage;
+use konfidence_sdk_core::internal::marks::rollbacks::in_git;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 

@@ -1,13 +1,13 @@
 //! The list of Stages, and the page of one: what it asks for, what it serves, and where (W122).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::versions::{StageState, Versions};
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
+use konfidence_sdk_application::services::Origins;
 use maud::{Markup, html};
 
 use super::flow_parts::flows_at;

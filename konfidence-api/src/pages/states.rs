@@ -37,13 +37,13 @@ pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
 }
 
 fn version(vector: &str) -> String {
-    let version = konfidence_sdk::promotion::split_vector(vector).map_or(vector, |(_, version)| version);
+    let version = konfidence_sdk_core::promotion::split_vector(vector).map_or(vector, |(_, version)| version);
     Versions::in_name(vector).map_or(version.into(), |versions| versions.to_string())
 }
 
 /// Shows a vector in a list of several applications: its version, and below it the rest.
 pub(super) fn version_of(vector: &str) -> Markup {
-    html! { @match konfidence_sdk::promotion::split_vector(vector) {
+    html! { @match konfidence_sdk_core::promotion::split_vector(vector) {
         _ if Versions::in_name(vector).is_some() => code.strong title=(vector) { (version(vector)) },
         Some((component, version)) => { code.strong { (version) } code.small title=(component) { (ends(component)) } },
         None if vector.is_empty() => span.dim { "No vector" },

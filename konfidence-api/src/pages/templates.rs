@@ -48,7 +48,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let template = call.object::<VectorTemplate>().await?;
     let flows = flows_at(call, &SourceRef::template(&*call.name)).await?;
     let (spec, status) = (&template.spec, template.status.as_ref());
-    let assembly = konfidence_sdk::assembly::explain(&template).filter(|_| call.service.serves(Area::Assembly));
+    let assembly = konfidence_sdk_assembly::explain(&template).filter(|_| call.service.serves(Area::Assembly));
     let details = assembly.iter().flat_map(|it| &it.facts).filter(|fact| !matches!(fact.topic, "remedy" | "vector"));
     let said: Vec<_> = assembly.iter().chain(details).collect();
     let can = async |operation| Action::new(operation, &call.project, &call.name).can(call).await;

@@ -6,8 +6,8 @@ use std::fmt::Write;
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::Versions;
-use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
+use konfidence_sdk_core::promotion::split_vector;
 use maud::{Markup, html};
 
 /// Number of colours that mark vectors.

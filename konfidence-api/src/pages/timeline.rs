@@ -1,10 +1,10 @@
 //! The history of a Stage or an Order on a page: its four figures, and its releases (W132).
 
 use konfidence_sdk::SignedDuration;
-use konfidence_sdk::application::services::Origins;
-use konfidence_sdk::history::{self, totals};
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::types::history::{Release, StageHistory};
+use konfidence_sdk_application::services::Origins;
+use konfidence_sdk_history::{self as history, totals};
 use maud::{Markup, html};
 
 use super::links::{vector_link, vector_page};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::{StageState, Versions};
-use konfidence_sdk::promotion::{is_version, split_vector};
 use konfidence_sdk::registry::vector::{Component, Content};
 use konfidence_sdk::types::history::Release;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
+use konfidence_sdk_core::promotion::{is_version, split_vector};
 use maud::{Markup, html};
 
 use super::Page;

@@ -8,11 +8,11 @@ use konfidence_sdk::kernel::Seen;
 use konfidence_sdk::project::Place;
 use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::project::versions::internal::{is_futile, is_of_app, is_through_git};
-use konfidence_sdk::promotion::{
-    FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
-};
 use konfidence_sdk::store::{Key, ObjectStore, Query, StoreError};
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk_core::promotion::{
+    FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
+};
 
 use crate::auth::Resource;
 use crate::digest::digest;

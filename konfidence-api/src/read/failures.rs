@@ -2,12 +2,13 @@
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::StageState;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_of_app, is_through_git, summary};
-use konfidence_sdk::promotion::FlowState;
+use konfidence_sdk::project::versions::internal::{is_of_app, is_through_git, summary};
 use konfidence_sdk::types::delivery::ReturnReason;
 use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
 use konfidence_sdk::types::pipeline::{Conditions, Order, Serving};
 use konfidence_sdk::types::{Condition, VectorPromotionConfig, condition, condition_type};
+use konfidence_sdk_core::promotion::FlowState;
+use konfidence_sdk_git::project::internal::LandscapeStage;
 
 use super::stages::failed_stages;
 use super::{Board, count, stage_title, visible};
@@ -42,7 +43,7 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
         for failed in placed {
             let (name, landscape) = (failed.stage.name_any(), &failed.landscape);
             let message = complaint(failed.stage.status.as_ref().map_or(&[], |status| &status.conditions));
-            let watch = konfidence_sdk::policy::failed_watch(&failed.stage, &failed.stage.spec.vector);
+            let watch = konfidence_sdk_core::policy::failed_watch(&failed.stage, &failed.stage.spec.vector);
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));
             if is_through_git(&failed.stage) {
                 let note = summary(project, &LandscapeStage::new(landscape, failed.stage.clone()));

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk::application::format::{StagePlan, difference, remarks, texts};
-use konfidence_sdk::application::impact::{Direction, Impact, StoredStage};
+use konfidence_sdk_application::format::{StagePlan, difference, remarks, texts};
+use konfidence_sdk_application::impact::{Direction, Impact, StoredStage};
 use serde_json::Value;
 
 /// Maximum number of lines of a difference in a dialog.

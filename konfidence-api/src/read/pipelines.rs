@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::Reader;
-use konfidence_sdk::pipeline::{Pipelines, User};
 use konfidence_sdk::store::Object;
 use konfidence_sdk::types::pipeline::{Order, Serving};
+use konfidence_sdk_pipeline::{Pipelines, User};
 
 use super::tag;
 use crate::digest::digest;

@@ -1,6 +1,6 @@
 //! The signatures that a registry has for a vector. Nothing is verified.
 
-use konfidence_sdk::registry::{Failure, Logins, Reference, Registry, RegistryExt, cosign, referrers, vector};
+use konfidence_sdk_core::registry::{Failure, Logins, Reference, Registry, RegistryExt, cosign, referrers, vector};
 
 /// Names the signatures that are stored with a vector.
 pub(super) async fn signatures(
@@ -12,7 +12,7 @@ pub(super) async fn signatures(
     let mut found: Vec<_> = stored
         .descriptor
         .iter()
-        .flat_map(konfidence_sdk::registry::ocm::ComponentDescriptor::signature_names)
+        .flat_map(konfidence_sdk_core::registry::ocm::ComponentDescriptor::signature_names)
         .map(|name| format!("OCM signature {name}"))
         .collect();
     let attached = referrers::list(registry, &at, stored.manifest.digest).await?;

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::policy::{StageGates, is_marked};
 use konfidence_sdk::project::Place;
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_of_app, is_through_git};
+use konfidence_sdk::project::versions::internal::{is_of_app, is_through_git};
 use konfidence_sdk::project::versions::{StageState, State};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage};
+use konfidence_sdk_core::policy::{StageGates, is_marked};
+use konfidence_sdk_git::project::internal::LandscapeStage;
 use serde::Deserialize;
 
 use super::{count, visible};

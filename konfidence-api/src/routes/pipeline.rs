@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::pipeline::{self, Graph, History, Pipelines};
 use konfidence_sdk::types::pipeline::{
     After, Approval, Decision, HistoryEntry, Mode, Order, Preparation, Product, Serving,
 };
+use konfidence_sdk_pipeline::{self as pipeline, Graph, History, Pipelines};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::promotion::Phase;
 use konfidence_sdk::types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk_core::promotion::Phase;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk::registry::vector::Difference;
 use konfidence_sdk::types::{VectorPromotion, VectorTemplate};
+use konfidence_sdk_core::registry::vector::Difference;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -87,7 +87,7 @@ struct GroupPreview {
     next_window_at: Option<Time>,
     /// Each with `namespace`, `name`, `lastAppliedVersion` and `specVersion`.
     #[schemars(with = "Vec<BTreeMap<String, String>>")]
-    resources: Vec<konfidence_sdk::upgrade::Entry>,
+    resources: Vec<konfidence_sdk_core::upgrade::Entry>,
 }
 
 /// A resource in the snapshot of a run.

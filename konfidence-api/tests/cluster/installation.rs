@@ -10,7 +10,7 @@ use browser::{Api, Process, until};
 use konfidence_controllers::domains::{self, Context, Flags};
 use konfidence_kube::CancellationToken;
 use konfidence_kube::access::{Access, Choice};
-use konfidence_sdk::sim::kratix::{self, Kratix};
+use konfidence_sdk_sim::kratix::{self, Kratix};
 use real_apiserver::{Disk, Role, Server, tools};
 use serde_json::{Value, json};
 use tempfile::TempDir;

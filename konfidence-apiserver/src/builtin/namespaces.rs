@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::select_all;
 use konfidence_sdk::store::Precondition;
-use konfidence_sdk::store::engine::{Collection, EngineError, Scope, WriteEffect, WriteResult};
+use konfidence_sdk_core::store::engine::{Collection, EngineError, Scope, WriteEffect, WriteResult};
 use serde_json::{Value, json};
 
 use crate::apply::{self, Manager};

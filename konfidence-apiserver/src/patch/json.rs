@@ -2,7 +2,7 @@
 
 use json_patch::jsonptr::Pointer;
 use json_patch::{AddOperation, PatchOperation};
-use konfidence_sdk::store::engine::nesting;
+use konfidence_sdk_core::store::engine::nesting;
 use serde_json::Value;
 
 use crate::json::MAX_DEPTH;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures::executor::block_on;
 use jiff::Timestamp;
 use konfidence_sdk::store::Precondition;
-use konfidence_sdk::store::engine::{Collection, EngineError, Listing, ResourceType, Scope, seeded};
+use konfidence_sdk_core::store::engine::{Collection, EngineError, Listing, ResourceType, Scope, seeded};
 use redb::{ReadableDatabase, ReadableTable, TableDefinition};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! The `delete` and `deletecollection` verbs.
 
 use konfidence_sdk::store::Precondition;
-use konfidence_sdk::store::engine::{Propagation, WriteEffect};
+use konfidence_sdk_core::store::engine::{Propagation, WriteEffect};
 use serde_json::{Value, json};
 
 use super::{collection as objects, engine_error, shape};

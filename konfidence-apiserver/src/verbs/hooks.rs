@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use k8s_openapi::ByteString;
-use konfidence_sdk::store::engine::{Whole, WriteEffect, WriteResult};
+use konfidence_sdk_core::store::engine::{Whole, WriteEffect, WriteResult};
 use serde_json::{Map, Value, json};
 
 use crate::builtin::{APIEXTENSIONS, namespaces, services};

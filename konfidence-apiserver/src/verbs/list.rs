@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use konfidence_sdk::store::engine::{Document, EngineError, Listing};
+use konfidence_sdk_core::store::engine::{Document, EngineError, Listing};
 use serde_json::{Value, json};
 
 use super::{engine_error, shape};

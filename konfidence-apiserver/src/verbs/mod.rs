@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use http::Method;
 use konfidence_sdk::store::Precondition;
-use konfidence_sdk::store::engine::{Collection, Document, EngineError, Scope, WriteResult};
+use konfidence_sdk_core::store::engine::{Collection, Document, EngineError, Scope, WriteResult};
 use serde_json::Value;
 
 use crate::builtin;

@@ -1,6 +1,6 @@
 //! The `update` verb, and the write path that patches share with it.
 
-use konfidence_sdk::store::engine::{Document, Scope, WriteEffect};
+use konfidence_sdk_core::store::engine::{Document, Scope, WriteEffect};
 use serde_json::Value;
 
 use super::prepare;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use futures::StreamExt;
-use konfidence_sdk::store::engine::{ChangeType, Document, EngineError, HistoryEntry, Watch};
+use konfidence_sdk_core::store::engine::{ChangeType, Document, EngineError, HistoryEntry, Watch};
 use serde_json::{Value, json};
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, Interval, MissedTickBehavior, Sleep, interval_at, sleep_until};

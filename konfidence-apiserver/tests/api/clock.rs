@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_apiserver::{ApiServer, CLOCK_HEADER};
-use konfidence_sdk::clock::{ManualClock, ScaledClock};
+use konfidence_sdk_core::clock::{ManualClock, ScaledClock};
 use serde_json::json;
 
 use crate::support::{get, json_request};

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk::application::parse_image;
-use konfidence_sdk::application::setup::LOGIN;
 use konfidence_sdk::registry::{Digest, Logins, Reference, RegistryError, RegistryExt};
+use konfidence_sdk_application::parse_image;
+use konfidence_sdk_application::setup::LOGIN;
 use kube::Api;
 use serde_json::json;
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::application::Object;
-use konfidence_sdk::application::setup::AUTHORITY;
+use konfidence_sdk_application::setup::AUTHORITY;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use kube::Api;

@@ -45,7 +45,7 @@ impl Helm {
         arguments.extend(self.connection.iter().cloned().chain([format!("--namespace={}", self.namespace)]));
         arguments.extend(values.map(|_| "--values=-".to_owned()).into_iter().chain(options.iter().cloned()));
         let output = HelmProgram::at("helm")
-            .run(&arguments, values.map(konfidence_sdk::yaml::to_line).unwrap_or_default())
+            .run(&arguments, values.map(konfidence_sdk_core::yaml::to_line).unwrap_or_default())
             .await?;
         Ok(String::from_utf8_lossy(&output).into_owned())
     }

@@ -2,9 +2,9 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk::application::preflight::expiry;
-use konfidence_sdk::application::setup::LOGIN;
 use konfidence_sdk::registry::{Credential, ExposeSecret, Keyring, Logins, Reference, Registry, RegistryError};
+use konfidence_sdk_application::preflight::expiry;
+use konfidence_sdk_application::setup::LOGIN;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;

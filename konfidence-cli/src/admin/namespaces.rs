@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::rbac::v1::RoleBinding;
-use konfidence_sdk::application::{Config, Object, RenderedStage, setup};
+use konfidence_sdk_application::{Config, Object, RenderedStage, setup};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::{Landscape, label};
 use kube::api::{ApiResource, DynamicObject, ListParams};

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk::application::config::{FILE, SETUP_FILE};
-use konfidence_sdk::application::setup::TEMPLATE;
-use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, other_policies, require_own_namespace, summary};
 use konfidence_sdk::application::{Config, Object};
-use konfidence_sdk::git::project::Project;
-use konfidence_sdk::git::project::internal::Apps;
 use konfidence_sdk::project::{SetupPlan, SetupRequest};
+use konfidence_sdk_application::config::{FILE, SETUP_FILE};
+use konfidence_sdk_application::setup::TEMPLATE;
+use konfidence_sdk_application::setup::{LOGIN, fit_pod_security, other_policies, require_own_namespace, summary};
+use konfidence_sdk_git::project::Project;
+use konfidence_sdk_git::project::internal::Apps;
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::policy::StagePolicy;
 use kube::Api;

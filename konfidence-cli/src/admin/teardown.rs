@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use clap::Args;
-use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::project::TeardownHost;
 use konfidence_sdk::project::pushes::PushesError;
+use konfidence_sdk_application::config::FILE;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams};
 use kube::{Api, ResourceExt};
 use serde_json::json;

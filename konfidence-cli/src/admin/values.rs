@@ -1,8 +1,8 @@
 //! The values that the options of `install` stand for. All others stay as the release has them.
 
-use konfidence_sdk::application::format::split_image;
-use konfidence_sdk::application::setup::LOGIN;
 use konfidence_sdk::registry::Reference;
+use konfidence_sdk_application::format::split_image;
+use konfidence_sdk_application::setup::LOGIN;
 use serde_json::{Value, json};
 
 /// The Secret with the private authority of the registry.

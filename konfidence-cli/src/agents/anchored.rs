@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk::delivery::remote::{self, AnchoredStage, RollbackRequest, RollbackState};
-use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query, StoreError};
+use konfidence_sdk_core::promotion::split_vector;
+use konfidence_sdk_delivery::remote::{self, AnchoredStage, RollbackRequest, RollbackState};
 use konfidence_types::cluster::Anchor;
 use konfidence_types::{GROUP, Stage, label};
 use kube::{Resource, ResourceExt};

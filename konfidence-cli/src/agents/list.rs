@@ -3,8 +3,8 @@
 use clap::Args;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::coordination::v1::Lease;
-use konfidence_sdk::delivery::remote::Contact;
 use konfidence_sdk::store::{ObjectStore, Query};
+use konfidence_sdk_delivery::remote::Contact;
 use konfidence_types::cluster::ClusterReason;
 use serde::Serialize;
 

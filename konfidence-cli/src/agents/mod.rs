@@ -10,8 +10,8 @@ mod list;
 mod resume;
 
 use clap::{Args, Subcommand};
-use konfidence_sdk::naming::check_cluster_name;
 use konfidence_sdk::store::{ObjectStore, Query};
+use konfidence_sdk_core::naming::check_cluster_name;
 use konfidence_types::cluster::{CLUSTER, ClusterReason};
 use konfidence_types::condition_type::READY;
 use konfidence_types::{Conditions, Stage};

@@ -1,8 +1,8 @@
 //! `konfidence cluster resume` (L12).
 
 use clap::Args;
-use konfidence_sdk::delivery::remote::{ResumeRequest, resume};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_delivery::remote::{ResumeRequest, resume};
 use konfidence_types::Stage;
 use kube::ResourceExt;
 

@@ -3,10 +3,10 @@
 use std::io::{Write, stderr, stdout};
 
 use konfidence_sdk::application::RenderedStage;
-use konfidence_sdk::application::format::{self, StagePlan, difference, pin_images, remarks, texts};
-use konfidence_sdk::application::impact::{Direction, Finding, Impact, StoredStage};
 use konfidence_sdk::project::Place;
-use konfidence_sdk::registry::{Reference, vector};
+use konfidence_sdk_application::format::{self, StagePlan, difference, pin_images, remarks, texts};
+use konfidence_sdk_application::impact::{Direction, Finding, Impact, StoredStage};
+use konfidence_sdk_core::registry::{Reference, vector};
 use konfidence_types::delivery::condition_type::RETURN_INCOMPLETE;
 use konfidence_types::{Stage, condition};
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 use konfidence_sdk::application::Config;
-use konfidence_sdk::application::config::FILE;
+use konfidence_sdk_application::config::FILE;
 
 use crate::failure::Failure;
 use crate::format::ObjectFormat;
@@ -49,7 +49,7 @@ fn tags_read_as_other_numbers(text: &str) -> impl Iterator<Item = &str> {
 /// Returns the project of the `konfidence.yaml` in the working folder. A mistake elsewhere in it must not hold up a rollback.
 pub(crate) fn project_here() -> Option<String> {
     let text = manifest::read_text(Path::new(FILE)).ok()?;
-    let parsed = konfidence_sdk::yaml::parse_leniently(&text)
+    let parsed = konfidence_sdk_core::yaml::parse_leniently(&text)
         .ok()
         .and_then(|all| Some(all.first()?["project"].as_str()?.to_owned()));
     let of_line =

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use konfidence_sdk::application::Object;
-use konfidence_sdk::application::impact::{Direction, Effect};
-use konfidence_sdk::application::preflight::risks_of_rollback;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Place;
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_application::impact::{Direction, Effect};
+use konfidence_sdk_application::preflight::risks_of_rollback;
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::{Stage, VectorPromotion, condition};
 

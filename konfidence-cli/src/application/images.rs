@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use konfidence_sdk::application::{Config, Pinned, RenderedStage, Unpinned, parse_image};
 use konfidence_sdk::project::operations::digests_of;
 use konfidence_sdk::registry::Digest;
+use konfidence_sdk_application::{Config, Pinned, RenderedStage, Unpinned, parse_image};
 
 use super::usage;
 use crate::failure::Failure;

@@ -1,8 +1,8 @@
 //! Where the vectors of a project came from, for `status` (D141, D156).
 
-use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::promotion::{Overview, split_vector};
+use konfidence_sdk_application::services::Origins;
+use konfidence_sdk_core::promotion::{Overview, split_vector};
 use konfidence_types::pushes::Origin;
 
 use crate::cluster::Cluster;

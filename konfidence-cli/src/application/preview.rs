@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use clap::Args;
-use konfidence_sdk::application::preview_target;
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_application::preview_target;
 use konfidence_types::Conditions;
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::VectorDeployment;

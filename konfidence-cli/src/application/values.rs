@@ -5,10 +5,10 @@ use std::path::Path;
 
 use clap::{Args, ValueHint};
 use futures::future::try_join_all;
-use konfidence_sdk::application::chart::{given, values};
-use konfidence_sdk::application::config::Stage;
-use konfidence_sdk::application::preflight::check_secrets_from_ci;
 use konfidence_sdk::application::{Config, RenderedStage};
+use konfidence_sdk_application::chart::{given, values};
+use konfidence_sdk_application::config::Stage;
+use konfidence_sdk_application::preflight::check_secrets_from_ci;
 use serde_json::{Map, Value};
 
 use super::config::ConfigFile;

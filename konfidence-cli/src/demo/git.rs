@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use konfidence_sdk::application::config::FILE;
+use konfidence_sdk_application::config::FILE;
 use konfidence_types::{Conditions, Stage, VectorPromotion, annotation, condition_type};
 use kube::{Api, ResourceExt};
 

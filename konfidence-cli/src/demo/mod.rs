@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
-use konfidence_sdk::clock::parse_duration;
+use konfidence_sdk_core::clock::parse_duration;
 
 use crate::console::ConsoleArgs;
 use crate::dev::Dev;

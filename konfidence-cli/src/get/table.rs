@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use konfidence_sdk::promotion::split_vector;
+use konfidence_sdk_core::promotion::split_vector;
 
 use super::source::Item;
 use crate::format::{columns, version};

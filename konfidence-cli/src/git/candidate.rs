@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use clap::Args;
-use konfidence_sdk::git::project::internal::configuration_lines;
 use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::versions::internal::with_version;
 use konfidence_sdk::project::{Place, ProjectError};
+use konfidence_sdk_git::project::internal::configuration_lines;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;

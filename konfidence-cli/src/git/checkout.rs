@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::internal::{History, Tree};
+use konfidence_sdk_git::project::internal::{History, Tree};
 
 use crate::failure::Failure;
 use crate::format::complain;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use konfidence_sdk::git::project::TEMPLATE;
-use konfidence_sdk::policy::{StageName, has_gone_back};
+use konfidence_sdk_core::policy::{StageName, has_gone_back};
+use konfidence_sdk_git::project::TEMPLATE;
 use konfidence_types::{GoDuration, SourceRef, Stage, VectorPromotionConfig};
 use kube::api::ListParams;
 

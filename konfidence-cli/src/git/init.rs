@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::git::Files;
-use konfidence_sdk::git::project::internal::{Appliers, Tree};
-use konfidence_sdk::git::project::{StageFiles, propose};
+use konfidence_sdk_application::config::FILE;
+use konfidence_sdk_git::project::internal::{Appliers, Tree};
+use konfidence_sdk_git::project::{StageFiles, propose};
 
 use super::checkout::{Checkout, git, may_be_yaml};
 use crate::failure::Failure;

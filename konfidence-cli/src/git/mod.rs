@@ -15,9 +15,9 @@ use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_registry::GitProgram;
-use konfidence_sdk::git::project::internal::prove;
-use konfidence_sdk::git::project::{self, Project, Versions};
-use konfidence_sdk::registry::vector;
+use konfidence_sdk_core::registry::vector;
+use konfidence_sdk_git::project::internal::prove;
+use konfidence_sdk_git::project::{self, Project, Versions};
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, RECORD_TAGS};

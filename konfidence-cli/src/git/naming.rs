@@ -1,7 +1,7 @@
 //! `APP --to STAGE`: how every command names the Stage, the config or a version of an app.
 
 use clap::Args;
-use konfidence_sdk::git::project::internal::flow_of;
+use konfidence_sdk_git::project::internal::flow_of;
 
 use crate::failure::Failure;
 use crate::kind::Kind;

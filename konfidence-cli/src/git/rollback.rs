@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Endorsed;
-use konfidence_sdk::project::versions::internal::{RollbackState, in_git, is_on_its_way, way_on};
-use konfidence_sdk::promotion::{conditions_of, gate_is_open, needs_approval};
+use konfidence_sdk::project::versions::internal::{RollbackState, way_on};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_core::internal::marks::rollbacks::{in_git, is_on_its_way};
+use konfidence_sdk_core::promotion::{conditions_of, gate_is_open, needs_approval};
 use konfidence_types::condition;
 use konfidence_types::condition_type::READY;
 use tokio::time::{Instant, sleep};

@@ -1,9 +1,9 @@
 //! `konfidence status` for a project that is released through git (V40).
 
 use comfy_table::ContentArrangement;
-use konfidence_sdk::git::project::internal::said_once;
 use konfidence_sdk::project::versions::internal::hide_settled_apps;
 use konfidence_sdk::project::versions::{Note, VersionTable};
+use konfidence_sdk_git::project::internal::said_once;
 
 use super::candidate::command;
 use crate::format::{WIDTH, table, wrapped};

@@ -1,8 +1,8 @@
 //! The look-up of new images, with the user's own credentials (F30).
 
 use futures::{StreamExt, stream};
-use konfidence_sdk::application::parse_image;
 use konfidence_sdk::registry::{Logins, RegistryError, RegistryExt};
+use konfidence_sdk_application::parse_image;
 use konfidence_sdk_impact::forecast::{Forecast, ImageAnswer};
 
 use crate::failure::Failure;

@@ -1,7 +1,7 @@
 //! The objects that `konfidence dev` provides for pipelines (K118).
 
-use konfidence_sdk::pipeline::{DEFAULT_REGISTRY, Settings};
-use konfidence_sdk::sim::argocd;
+use konfidence_sdk_pipeline::{DEFAULT_REGISTRY, PipelineSettings};
+use konfidence_sdk_sim::argocd;
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -9,7 +9,7 @@ use crate::manifest::{self, Manifest};
 
 /// Returns the default Registry for the embedded `registry`, and the project of the simulated Argo CD.
 pub(crate) fn manifests(
-    settings: &Settings,
+    settings: &PipelineSettings,
     registry: Option<&str>,
     has_argocd: bool,
 ) -> Result<Vec<Manifest>, Failure> {

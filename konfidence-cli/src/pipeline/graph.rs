@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use clap::Args;
-use konfidence_sdk::pipeline::{Column, Graph, GraphStage};
 use konfidence_sdk::text::OneLine;
+use konfidence_sdk_pipeline::{Column, Graph, GraphStage};
 use serde_json::json;
 
 use super::{Common, short};
@@ -143,7 +143,7 @@ fn facts_of(graph: &Graph, stage: &GraphStage) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use konfidence_sdk::pipeline::Pipelines;
+    use konfidence_sdk_pipeline::Pipelines;
     use serde::de::DeserializeOwned;
     use serde_json::Value;
 

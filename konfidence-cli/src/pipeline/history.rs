@@ -8,13 +8,15 @@ use std::sync::Arc;
 
 use clap::{Args, ValueHint};
 use konfidence_registry::{HttpRegistry, RustCrypto};
-use konfidence_sdk::pipeline::{
-    self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordKind, RecordState, Refusal, Settings,
-    Verifier,
-};
-use konfidence_sdk::registry::{Cryptography, HostPattern, Location, Logins, PublicKey, RegistryError, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_sdk::text::OneLine;
+use konfidence_sdk_core::registry::{
+    Cryptography, HostPattern, Location, Logins, PublicKey, RegistryError, Repository,
+};
+use konfidence_sdk_pipeline::{
+    self as pipeline, DEFAULT_REGISTRY, Deployment, History, KITCHEN, PipelineSettings, RecordCheck, RecordKind,
+    RecordState, Refusal, Verifier,
+};
 use konfidence_types::Time;
 use konfidence_types::pipeline::{Kitchen, Registry, Scheme};
 
@@ -55,7 +57,7 @@ pub(super) struct HistoryArgs {
     plain_http: Vec<HostPattern>,
 
     /// Namespace of the Kitchen and the default Registry
-    #[arg(long, value_name = "NAME", value_parser = name::namespace, default_value_t = Settings::default().namespace)]
+    #[arg(long, value_name = "NAME", value_parser = name::namespace, default_value_t = PipelineSettings::default().namespace)]
     pipeline_namespace: String,
 
     #[command(flatten)]

@@ -12,8 +12,8 @@ mod wait;
 
 use clap::{Args, Subcommand};
 use konfidence_sdk::kernel::Reader;
-use konfidence_sdk::pipeline::{Pipelines, Refusal, User};
 use konfidence_sdk::store::StoreError;
+use konfidence_sdk_pipeline::{Pipelines, Refusal, User};
 use serde::Serialize;
 
 use crate::cluster::{Cluster, ClusterArgs};

@@ -1,7 +1,7 @@
 //! `konfidence pipeline open`: the promotions that need a person (K115).
 
 use k8s_openapi::api::authorization::v1::SelfSubjectAccessReview;
-use konfidence_sdk::pipeline::{OpenPromotion, UserStep, Viewer};
+use konfidence_sdk_pipeline::{OpenPromotion, UserStep, Viewer};
 use konfidence_types::pipeline::GROUP;
 use kube::Api;
 use kube::api::PostParams;

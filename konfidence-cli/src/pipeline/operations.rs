@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use konfidence_sdk::pipeline::{self, Pipelines};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::text::OneLine;
+use konfidence_sdk_pipeline::{self as pipeline, Pipelines};
 use kube::ResourceExt;
 use serde_json::json;
 

@@ -1,8 +1,8 @@
 //! `konfidence pipeline approve | reject | vote` (K91, K92).
 
 use clap::{Args, ValueEnum};
-use konfidence_sdk::pipeline;
 use konfidence_sdk::store::Key;
+use konfidence_sdk_pipeline as pipeline;
 use konfidence_types::pipeline::{ApprovalSpec, Decision};
 
 use super::operations::full_name;

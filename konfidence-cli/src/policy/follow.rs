@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use konfidence_sdk::delivery::stage_reports;
-use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_active, is_proven};
+use konfidence_sdk_core::policy::{RolloutState, StageName, failed_watch, is_active, is_proven};
+use konfidence_sdk_delivery::stage_reports;
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{RETURN_INCOMPLETE, RETURNED};

@@ -2,10 +2,10 @@
 
 use clap::Args;
 use konfidence_sdk::Timestamp;
-use konfidence_sdk::clock::{after, parse_duration};
-use konfidence_sdk::policy::{StageName, freeze_environment};
 use konfidence_sdk::project::Request;
 use konfidence_sdk::store::Key;
+use konfidence_sdk_core::clock::{after, parse_duration};
+use konfidence_sdk_core::policy::{StageName, freeze_environment};
 use konfidence_types::policy::{ENFORCED, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
 use kube::ResourceExt;

@@ -7,10 +7,10 @@ mod rollback;
 mod rollout;
 
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::project::versions::internal::LandscapeStage;
 use konfidence_sdk::project::{Endorsed, ProjectError};
-use konfidence_sdk::promotion::{conditions_of, gate_is_open, needs_approval};
 use konfidence_sdk::store::StoreError;
+use konfidence_sdk_core::promotion::{conditions_of, gate_is_open, needs_approval};
+use konfidence_sdk_git::project::internal::LandscapeStage;
 use kube::ResourceExt;
 
 pub(crate) use self::follow::follow;

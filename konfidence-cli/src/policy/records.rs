@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::policy::{CheckReport, StageName, Verifications};
 use konfidence_sdk::project::{Place, ProjectError, Recorded, Request};
-use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_core::clock::parse_duration;
+use konfidence_sdk_core::policy::{CheckReport, StageName, Verifications};
+use konfidence_sdk_core::promotion::is_version;
 use konfidence_types::policy::GateRecord;
 use konfidence_types::{GoDuration, VectorPromotion};
 

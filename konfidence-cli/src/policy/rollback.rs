@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use futures::future::join_all;
-use konfidence_sdk::delivery::remote;
-use konfidence_sdk::policy::{StageName, has_rollout};
-use konfidence_sdk::project::versions::internal::{LandscapeStage, is_on_its_way, is_read_only};
+use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::{Endorsed, Place, ProjectError, Request};
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::Key;
+use konfidence_sdk_core::internal::marks::rollbacks::is_on_its_way;
+use konfidence_sdk_core::policy::{StageName, has_rollout};
+use konfidence_sdk_delivery::remote;
+use konfidence_sdk_git::project::internal::LandscapeStage;
 use konfidence_types::delivery::condition_type::RETURNED;
 use konfidence_types::deployer::DeployerReason::ReturnFailed;
 use konfidence_types::{Stage, condition};

@@ -8,7 +8,7 @@ use axum::Router;
 use http::HeaderMap;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use konfidence_sdk::naming::fnv;
+use konfidence_sdk_core::naming::fnv;
 use konfidence_types::delivery::APPLICATION_TYPE;
 use kube::ResourceExt;
 use kube::api::{ApiResource, DynamicObject};

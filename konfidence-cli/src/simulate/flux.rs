@@ -2,7 +2,7 @@
 //!
 //! So the real domain `application` takes a vector through its phases.
 
-use konfidence_sdk::sim::internal::flux::{self, Outcome};
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use konfidence_types::deployer::{APPLICATION_MANAGER, APPLICATION_OBJECT, HelmRelease, Kustomization, OciRepository};
 use konfidence_types::label::MANAGED_BY;
 use kube::ResourceExt;

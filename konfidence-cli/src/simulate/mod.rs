@@ -15,7 +15,7 @@ use clap::Args;
 use futures::{StreamExt, stream};
 use konfidence_controllers::domains::{self, Entry};
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::condition::{Moves, merge};
+use konfidence_sdk_core::condition::{Moves, merge};
 use konfidence_types::Condition;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
 use kube::runtime::{WatchStreamExt, watcher};

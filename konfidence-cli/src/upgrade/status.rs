@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 
 use clap::Args;
-use konfidence_sdk::clock::parse_duration;
+use konfidence_sdk_core::clock::parse_duration;
 use konfidence_types::GoDuration;
 use konfidence_types::upgrade::{RunState, UpgradeCondition, UpgradePlan, UpgradeRun};
 use kube::api::ListParams;

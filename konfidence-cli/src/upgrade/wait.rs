@@ -1,7 +1,7 @@
 //! `--wait` of the commands after which a run can proceed.
 
 use clap::Args;
-use konfidence_sdk::clock::parse_duration;
+use konfidence_sdk_core::clock::parse_duration;
 use konfidence_types::GoDuration;
 use konfidence_types::upgrade::UpgradeRun;
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use konfidence_sdk::project::versions::{Change, Versions};
-use konfidence_sdk::registry::vector::{Content, Difference, Revision};
+use konfidence_sdk_core::registry::vector::{Content, Difference, Revision};
 use serde_json::json;
 
 use super::source::{FORMS, Found, ReadArgs, Reader, Source};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use k8s_openapi::api::events::v1::Event;
-use konfidence_sdk::assembly::{self, Refusal, Requested};
 use konfidence_sdk::store::Key;
+use konfidence_sdk_assembly::{self as assembly, Refusal, Requested};
 use konfidence_types::{VectorTemplate, condition, condition_type};
 use kube::ResourceExt;
 use kube::api::ListParams;

@@ -3,7 +3,7 @@
 use clap::Args;
 use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::registry::Reference;
-use konfidence_sdk::registry::vector::{Component, Config};
+use konfidence_sdk_core::registry::vector::{Component, Config};
 use serde_json::{Value, json};
 
 use super::source::{FORMS, Found, ReadArgs, Source};

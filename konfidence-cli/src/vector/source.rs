@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use konfidence_registry::{HttpRegistry, Settings};
-use konfidence_sdk::application::preflight::{missing_repository, nested_path};
 use konfidence_sdk::project::versions::Versions;
-use konfidence_sdk::registry::vector::{self, StoredVector};
-use konfidence_sdk::registry::{
+use konfidence_sdk::store::Object;
+use konfidence_sdk_application::preflight::{missing_repository, nested_path};
+use konfidence_sdk_core::registry::vector::{self, StoredVector};
+use konfidence_sdk_core::registry::{
     self, Access, HostPattern, HostPolicy, Logins, Outage, Reference, RegistryError, Repository,
 };
-use konfidence_sdk::store::Object;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};
 use kube::Api;
 use kube::core::NamespaceResourceScope;
@@ -264,7 +264,7 @@ impl Failure {
 
 #[cfg(test)]
 mod tests {
-    use konfidence_sdk::registry::{Action, Location};
+    use konfidence_sdk_core::registry::{Action, Location};
 
     use super::*;
 

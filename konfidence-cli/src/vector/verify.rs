@@ -6,9 +6,9 @@ use clap::{Args, ValueHint};
 use futures::{StreamExt, TryStreamExt, stream};
 use konfidence_registry::RustCrypto;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::registry::cosign::{self, VerifyError};
 use konfidence_sdk::registry::vector::{Component, StoredVector};
-use konfidence_sdk::registry::{Cryptography, Logins, Reference, RegistryError, RegistryExt, RsaKey, ocm};
+use konfidence_sdk_core::registry::cosign::{self, VerifyError};
+use konfidence_sdk_core::registry::{Cryptography, Logins, Reference, RegistryError, RegistryExt, RsaKey, ocm};
 use konfidence_types::Signature;
 use serde_json::{Value, json};
 

@@ -11,7 +11,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Redirect};
 use http::StatusCode;
 use konfidence_registry::server::router;
-use konfidence_sdk::registry::{Artifact, Descriptor, Manifest, MemoryRegistry, Repository, media_type, ocm};
+use konfidence_sdk_core::registry::{Artifact, Descriptor, Manifest, MemoryRegistry, Repository, media_type, ocm};
 use real_apiserver::tools;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use konfidence_registry::server::router;
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::registry::MemoryRegistry;
-use konfidence_sdk::registry::vector::{Config, Content, Format, Vector};
+use konfidence_sdk_core::registry::vector::{Config, Content, Format, Vector};
 use konfidence_types::VectorConfig;
 use real_apiserver::registry::Clients;
 use real_apiserver::tools;

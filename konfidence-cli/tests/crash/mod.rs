@@ -14,7 +14,7 @@ mod writer;
 
 use std::time::Duration;
 
-use konfidence_sdk::store::engine::seeded;
+use konfidence_sdk_core::store::engine::seeded;
 use tokio::sync::watch;
 use tokio::time::timeout;
 

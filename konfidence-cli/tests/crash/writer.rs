@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk::store::engine::seeded;
+use konfidence_sdk_core::store::engine::seeded;
 use serde_json::{Value, json};
 use tokio::sync::watch::Sender;
 

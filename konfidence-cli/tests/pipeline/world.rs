@@ -5,7 +5,7 @@ use std::process::Command;
 use std::{env, fs, thread};
 
 use konfidence_kube::access::{Access, Choice};
-use konfidence_sdk::pipeline::application_name;
+use konfidence_sdk_pipeline::application_name;
 use kube::Client;
 use real_apiserver::registry::{Clients, Distribution, Options};
 use real_apiserver::tools;

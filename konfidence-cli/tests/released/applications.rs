@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Child, Command};
 
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::sim::internal::flux::{self, Outcome};
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use real_apiserver::tools;
 use serde_json::Value;
 

@@ -5,13 +5,13 @@ use std::sync::{Arc, OnceLock};
 
 use konfidence_kube::process::Controller;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::delivery::remote::{Keeper, Tethered};
-use konfidence_sdk::kernel::{Domain, Fact, FactState, StoreOver};
-use konfidence_sdk::policy::Readings;
 use konfidence_sdk::store::{Key, ObjectRef, ObjectStore};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::cluster::Anchor;
 use konfidence_sdk::types::delivery::{DeploymentTarget, VectorDeployment};
+use konfidence_sdk_core::kernel::{Domain, Fact, FactState, StoreOver};
+use konfidence_sdk_core::policy::Readings;
+use konfidence_sdk_delivery::remote::{Keeper, Tethered};
 
 use super::{Assemble, Context, Entry, Parts};
 use crate::arguments::{namespace_name, path};

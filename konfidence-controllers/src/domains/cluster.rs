@@ -2,8 +2,8 @@
 
 use konfidence_kube::process::Controller;
 use konfidence_kube::store::Change;
-use konfidence_sdk::delivery::remote::{Contact, Contacts};
 use konfidence_sdk::k8s_openapi::api::coordination::v1::Lease;
+use konfidence_sdk_delivery::remote::{Contact, Contacts};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 

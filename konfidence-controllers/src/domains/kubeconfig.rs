@@ -7,7 +7,7 @@ use http::Uri;
 use http::header::HOST;
 use konfidence_kube::client::connect_as;
 use konfidence_registry::is_link_local;
-use konfidence_sdk::pipeline::ProbeError;
+use konfidence_sdk_pipeline::ProbeError;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 

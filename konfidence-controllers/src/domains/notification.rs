@@ -6,10 +6,10 @@ use std::sync::Arc;
 use konfidence_kube::process::Controller;
 use konfidence_registry::HttpOutgoing;
 use konfidence_sdk::kernel::{Observer, Report};
-use konfidence_sdk::notification::{Action, Notifications};
-use konfidence_sdk::registry::HostPattern;
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::notification::Notifier;
+use konfidence_sdk_core::registry::HostPattern;
+use konfidence_sdk_notification::{Action, Notifications};
 use prometheus_client::metrics::counter::Counter;
 
 use super::{Assemble, Context, Entry, Parts};

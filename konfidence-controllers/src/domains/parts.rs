@@ -8,12 +8,12 @@ use konfidence_kube::process::{Controller, Process};
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::BoxFuture;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::{
-    self, Classified, Domain, Explain, Fact, FactState, Permission, Seen, StoreOver, check_reading,
-};
 use konfidence_sdk::store::{Key, Object, ObjectStore, StoreError};
 use konfidence_sdk::types::Conditions;
 use konfidence_sdk::types::catalogue::{self, Kind};
+use konfidence_sdk_core::kernel::{
+    self, Classified, Domain, Explain, Fact, FactState, Permission, Seen, StoreOver, check_reading,
+};
 
 use super::Entry;
 

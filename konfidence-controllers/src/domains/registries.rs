@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use konfidence_registry::{CloudProvider, HttpRegistry, RustCrypto, Settings};
-use konfidence_sdk::registry::{Cryptography, HostPattern, HostPolicy, Keyring, Prefix, Registry, SharedLogin};
+use konfidence_sdk_core::registry::{Cryptography, HostPattern, HostPolicy, Keyring, Prefix, Registry, SharedLogin};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

@@ -9,12 +9,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use konfidence_kube::kube::ResourceExt;
 use konfidence_kube::store::Change;
 use konfidence_sdk::kernel::{Observer, Report, Written};
-use konfidence_sdk::promotion::{Action, Phase, Promotions, conditions_of};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{
     ApprovedReason, EventReason, PromotionState, SucceededReason, VectorPromotion, VectorPromotionConfig, condition,
     condition_type,
 };
+use konfidence_sdk_core::promotion::{Action, Phase, Promotions, conditions_of};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;

@@ -4,7 +4,7 @@ use konfidence_kube::store::Change;
 use konfidence_sdk::kernel::{Failure, Observer, Report};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::upgrade::{RunReason, RunState, UpgradeCondition, UpgradePlan, UpgradeRun, WaitReason};
-use konfidence_sdk::upgrade::{UpgradeAction, Upgrades};
+use konfidence_sdk_core::upgrade::{UpgradeAction, Upgrades};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

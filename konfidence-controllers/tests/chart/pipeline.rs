@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use konfidence_sdk::sim::argocd;
+use konfidence_sdk_sim::argocd;
 use real_apiserver::registry::{Distribution, Options};
 use serde_json::{Value, json};
 

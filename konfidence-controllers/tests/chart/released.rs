@@ -9,8 +9,8 @@ use std::sync::mpsc::{self, Receiver};
 
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::sim::kratix;
 use konfidence_sdk::store::Key;
+use konfidence_sdk_sim::kratix;
 use real_apiserver::definitions::{Definitions, FLUX_KUSTOMIZE, FLUX_SOURCE};
 use real_apiserver::etcd::{self, Write};
 use real_apiserver::tools;

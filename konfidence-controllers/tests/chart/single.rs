@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::sim::kratix;
 use konfidence_sdk::store::Key;
+use konfidence_sdk_sim::kratix;
 use serde_json::json;
 
 use crate::chart::cluster::{Cluster, Pod, Shell, documented};

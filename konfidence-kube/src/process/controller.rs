@@ -4,8 +4,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk::kernel::{Domain, DomainKey, NoObserver, Observer, Reconciler, StoreOver};
 use konfidence_sdk::store::Object;
+use konfidence_sdk_core::kernel::{Domain, DomainKey, NoObserver, Observer, Reconciler, StoreOver};
 use tokio::sync::watch;
 
 use super::life_cycle::{AnyController, Companion};

@@ -7,9 +7,9 @@ use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use konfidence_sdk::kernel::{Changed, Domain, DomainKey, KindUse, KindVisitor, Reader, Reconciler};
 use konfidence_sdk::store::{Object, ObjectStore, StoreError};
 use konfidence_sdk::types::catalogue;
+use konfidence_sdk_core::kernel::{Changed, Domain, DomainKey, KindUse, KindVisitor, Reader, Reconciler};
 
 use crate::runtime::follower::Follower;
 use crate::runtime::installation::Wanted;

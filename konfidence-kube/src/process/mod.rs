@@ -16,8 +16,8 @@ use k8s_openapi::api::core::v1::Event;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::kernel::ApiVerb::{Create, Get, List, Watch};
-use konfidence_sdk::kernel::{Domain, Permission, StoreOver};
 use konfidence_sdk::types::GROUP;
+use konfidence_sdk_core::kernel::{Domain, Permission, StoreOver};
 use kube::Client;
 use tokio_util::sync::CancellationToken;
 
@@ -82,8 +82,8 @@ impl Process {
 
     /// Sets the clock of decisions, events and the stamps of leases. Wake-ups, pace and back-off follow its
     /// [speed](Clock::speed), down to 10 ms; timeouts, health checks and the renewal of leases stay in real time.
-    pub fn with_clock(self, clock: Arc<dyn Clock>) -> Self {
-        Self { clock, ..self }
+    pub fn with_clock(self, clock: impl Clock + 'static) -> Self {
+        Self { clock: Arc::new(clock), ..self }
     }
 
     /// Makes each domain work only while this process holds its lease.

@@ -12,8 +12,8 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     JSONSchemaPropsOrBool,
 };
 use konfidence_sdk::SignedDuration;
-use konfidence_sdk::kernel::BackOff;
 use konfidence_sdk::types::catalogue::{self, Kind};
+use konfidence_sdk_core::kernel::BackOff;
 use kube::{Api, Client, ResourceExt};
 use tracing::{info, warn};
 

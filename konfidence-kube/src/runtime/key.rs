@@ -6,7 +6,7 @@ use std::fmt::{self, Debug, Display};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use konfidence_sdk::kernel::DomainKey;
+use konfidence_sdk_core::kernel::DomainKey;
 
 /// A [`DomainKey`] without its type. All keys of one queue have the same type.
 #[derive(Clone)]

@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use backon::{BackoffBuilder, ExponentialBackoff, ExponentialBuilder};
-use konfidence_sdk::kernel::DomainKey;
+use konfidence_sdk_core::kernel::DomainKey;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 

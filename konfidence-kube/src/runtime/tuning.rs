@@ -76,7 +76,7 @@ impl Default for Tuning {
 #[cfg(test)]
 mod tests {
     use jiff::Timestamp;
-    use konfidence_sdk::clock::{ScaledClock, SystemClock};
+    use konfidence_sdk_core::clock::{ScaledClock, SystemClock};
 
     use super::*;
 

@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::{Domain, Due, Interrupted, Outcome, Reconciler, Renewal};
+use konfidence_sdk_core::kernel::{Domain, Due, Interrupted, Outcome, Reconciler, Renewal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;

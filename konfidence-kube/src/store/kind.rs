@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use konfidence_sdk::store::{Index, Key, Object, ObjectRef, Query, Unreadable, fields_with_read_owners, narrowed};
+use konfidence_sdk_core::store::{Index, Key, Object, ObjectRef, Query, Unreadable, fields_with_read_owners, narrowed};
 use kube::core::ClusterResourceScope;
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderValue, Method};
-use konfidence_sdk::registry::{Location, Outage, RegistryError};
+use konfidence_sdk_core::registry::{Location, Outage, RegistryError};
 use reqwest::Url;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};

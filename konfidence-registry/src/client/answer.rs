@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use http::header::{self, AsHeaderName};
 use jiff::Timestamp;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::registry::{BlobStream, Digest, Outage, RegistryError};
+use konfidence_sdk_core::registry::{BlobStream, Digest, Outage, RegistryError};
 use reqwest::{Response, Url};
 use serde_json::Value;
 use tokio::time::{Instant, timeout, timeout_at};

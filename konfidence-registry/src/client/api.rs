@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt};
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method};
-use konfidence_sdk::registry::{
+use konfidence_sdk_core::registry::{
     BlobStream, Descriptor, Digest, Location, MAX_MANIFEST_BYTES, RawManifest, Registry, RegistryError, Repository,
     Target, is_tag, media_type,
 };

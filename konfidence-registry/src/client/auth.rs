@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{HeaderValue, Method};
-use konfidence_sdk::registry::{Access, Credential, ExposeSecret, Outage, RegistryError};
+use konfidence_sdk_core::registry::{Access, Credential, ExposeSecret, Outage, RegistryError};
 use reqwest::Url;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};

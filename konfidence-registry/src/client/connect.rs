@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use std::{fmt, io};
 
-use konfidence_sdk::registry::{Digest, Hasher, Outage, RegistryError};
+use konfidence_sdk_core::registry::{Digest, Hasher, Outage, RegistryError};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Url, redirect};
 use rustls::CertificateError;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::TryStreamExt;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use http::{HeaderMap, HeaderValue, Method};
-use konfidence_sdk::registry::{Access, BlobStream, Bytes, Location, Outage, RegistryError};
+use konfidence_sdk_core::registry::{Access, BlobStream, Bytes, Location, Outage, RegistryError};
 use reqwest::Url;
 use tokio::time::{Instant, timeout_at};
 

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
-use konfidence_sdk::registry::{Outage, RegistryError};
+use konfidence_sdk_core::registry::{Outage, RegistryError};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use async_trait::async_trait;
-use konfidence_sdk::outgoing::{Destination, MAX_BODY, NoResponse, Outgoing, Request, Response, TIMEOUT};
-use konfidence_sdk::registry::{HostPattern, HostPolicy, RegistryError};
-use konfidence_sdk::text::decode;
+use konfidence_sdk_core::outgoing::{Destination, MAX_BODY, NoResponse, Outgoing, Request, Response, TIMEOUT};
+use konfidence_sdk_core::registry::{HostPattern, HostPolicy, RegistryError};
+use konfidence_sdk_core::text::decode;
 use reqwest::Url;
 
 use super::connect::{Connections, admit, classify};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use konfidence_sdk::registry::KeyError;
+use konfidence_sdk_core::registry::KeyError;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use webpki::{EndEntityCert, Error, KeyUsage};
 use x509_cert::Certificate;

@@ -3,7 +3,7 @@
 use ::rsa::pkcs1::DecodeRsaPublicKey;
 use ::rsa::traits::SignatureScheme;
 use ::rsa::{Pkcs1v15Sign, Pss};
-use konfidence_sdk::registry::{KeyError, PublicKey};
+use konfidence_sdk_core::registry::{KeyError, PublicKey};
 use p256::ecdsa::signature::hazmat::PrehashVerifier;
 use p256::pkcs8::{DecodePublicKey, EncodePublicKey};
 use pem::Pem;

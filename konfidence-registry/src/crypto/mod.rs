@@ -6,7 +6,7 @@ mod rsa;
 
 use jiff::Timestamp;
 use konfidence_sdk::registry::ExposeSecret;
-use konfidence_sdk::registry::{Cryptography, KeyError, PublicKey, RsaDigest, SecretString, SigningKey};
+use konfidence_sdk_core::registry::{Cryptography, KeyError, PublicKey, RsaDigest, SecretString, SigningKey};
 use p256::ecdsa::Signature;
 use p256::ecdsa::signature::Signer;
 use p256::elliptic_curve::Generate;

@@ -16,11 +16,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use konfidence_sdk::git::project::internal::BranchRules;
 use konfidence_sdk::git::{
     Changes, Commit, FileHistory, Files, GatesStatus, Git, GitError, HistoryRequest, ListedPullRequest, LoggedCommit,
     MergeOutcome, PullRequest, Remote, RequiredChecks,
 };
+use konfidence_sdk_git::project::internal::BranchRules;
 use serde_json::Value;
 use tokio::sync::OwnedMutexGuard;
 

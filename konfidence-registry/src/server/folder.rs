@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use konfidence_sdk::registry::{
+use konfidence_sdk_core::registry::{
     Access, Bytes, Digest, Location, MemoryRegistry, Outage, RawManifest, Registry, RegistryError, Repository, Target,
     blob_stream,
 };

@@ -16,7 +16,7 @@ use base64::engine::general_purpose::STANDARD;
 use futures::TryStreamExt;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, LINK, LOCATION};
 use http::{HeaderMap, Method};
-use konfidence_sdk::registry::{
+use konfidence_sdk_core::registry::{
     Access, Bytes, Credential, Digest, Location, MAX_MANIFEST_BYTES, Manifest, MemoryRegistry, RawManifest, Registry,
     RegistryError, Repository, Target, media_type,
 };

@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderName, StatusCode, response};
-use konfidence_sdk::registry::{Bytes, Outage, RegistryError};
+use konfidence_sdk_core::registry::{Bytes, Outage, RegistryError};
 use serde_json::{Value, json};
 
 pub(super) const DIGEST: HeaderName = HeaderName::from_static("docker-content-digest");

@@ -9,7 +9,7 @@ use axum::extract::Request;
 use futures::TryStreamExt;
 use http::Method;
 use http::header::{CONTENT_RANGE, LOCATION, RANGE};
-use konfidence_sdk::registry::{Bytes, Digest, Location, Registry, RegistryError, blob_stream};
+use konfidence_sdk_core::registry::{Bytes, Digest, Location, Registry, RegistryError, blob_stream};
 
 use super::reply::{DIGEST, Reply};
 use super::{Change, Front, Parameters, Result, digest};

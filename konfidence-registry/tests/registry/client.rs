@@ -10,8 +10,8 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures::{StreamExt, stream};
 use konfidence_registry::{HttpRegistry, server};
-use konfidence_sdk::registry::memory::Fault;
-use konfidence_sdk::registry::{
+use konfidence_sdk_core::registry::memory::Fault;
+use konfidence_sdk_core::registry::{
     Access, Artifact, Bytes, Credential, Descriptor, Digest, Location, MemoryRegistry, Outage, Registry, RegistryError,
     RegistryExt, blob_stream, conformance,
 };

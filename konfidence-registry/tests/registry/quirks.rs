@@ -9,7 +9,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::Response;
 use konfidence_registry::{HttpRegistry, RustCrypto, server};
 use konfidence_sdk::json;
-use konfidence_sdk::registry::{
+use konfidence_sdk_core::registry::{
     Artifact, Cryptography, Location, MemoryRegistry, Outage, Registry, RegistryError, RegistryExt, cosign, referrers,
 };
 use real_apiserver::registry::Clients;

@@ -1,12 +1,12 @@
 //! The client and the signatures against the real `distribution`, `oras`, `helm` and `cosign`.
 
 use konfidence_registry::{RustCrypto, server};
-use konfidence_sdk::registry::cosign::{self, Expected, Statement, VerifyError};
-use konfidence_sdk::registry::{
+use konfidence_sdk::{Timestamp, json};
+use konfidence_sdk_core::registry::cosign::{self, Expected, Statement, VerifyError};
+use konfidence_sdk_core::registry::{
     Access, Artifact, Credential, Cryptography, Digest, Keyring, Location, Logins, MemoryRegistry, Registry,
     RegistryError, RegistryExt, conformance, media_type,
 };
-use konfidence_sdk::{Timestamp, json};
 use real_apiserver::registry::{Clients, Distribution, Login, Options, PASSWORD, READER, USER};
 use real_apiserver::tools;
 

@@ -3,10 +3,10 @@
 use std::process::Command;
 
 use konfidence_registry::RustCrypto;
-use konfidence_sdk::registry::ocm::ComponentDescriptor;
-use konfidence_sdk::registry::{Cryptography, ExposeSecret, RsaKey};
 use konfidence_sdk::types::Signature;
 use konfidence_sdk::{Timestamp, Value, json};
+use konfidence_sdk_core::registry::ocm::ComponentDescriptor;
+use konfidence_sdk_core::registry::{Cryptography, ExposeSecret, RsaKey};
 use real_apiserver::tools;
 
 fn file(name: &str) -> String {

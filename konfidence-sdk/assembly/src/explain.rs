@@ -15,8 +15,8 @@ const TOPIC: &str = "assembly";
 /// has no vector.
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly, konfidence_types as types}; }
-/// use konfidence_sdk::{assembly::explain, types::VectorTemplate};
+/// use konfidence_sdk_assembly::explain;
+/// use konfidence_types::VectorTemplate;
 ///
 /// assert_eq!(explain(&VectorTemplate::default()).unwrap().reason, "External");
 /// ```

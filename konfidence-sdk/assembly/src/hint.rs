@@ -8,8 +8,7 @@ use serde_json::Value;
 /// The tags of one host that may have changed. A hint causes checks and nothing else, so it need not be true.
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly}; }
-/// use konfidence_sdk::assembly::Hint;
+/// use konfidence_sdk_assembly::Hint;
 ///
 /// let hint = Hint::parse("registry.example.com", br#"{"repository": "shop/web", "tag": "latest"}"#);
 /// assert!(hint.names(&"registry.example.com/shop/web:latest".parse()?));

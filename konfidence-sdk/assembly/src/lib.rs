@@ -68,14 +68,14 @@ type TemplateKey = Key<VectorTemplate>;
 /// Configuration of this domain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Settings {
+pub struct AssemblySettings {
     /// Whether a template without the annotation `konfidence.cloud/mode` is assembled (A100). False by default.
     pub by_default: bool,
     /// The hosts that templates may name, and those that they may reach without TLS (A3, A61).
     pub hosts: HostPolicy,
 }
 
-impl Settings {
+impl AssemblySettings {
     /// Returns whether the controller assembles the template with this metadata (A2, A100).
     pub fn assembles(&self, template: &ObjectMeta) -> bool {
         template.deletion_timestamp.is_none()
@@ -104,7 +104,7 @@ struct Ports {
 /// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly, konfidence_types as types, serde_json::json, jiff::Timestamp}; }
 /// use std::sync::Arc;
 ///
-/// use konfidence_sdk::assembly::{Assembly, Settings};
+/// use konfidence_sdk::assembly::{Assembly, AssemblySettings};
 /// use konfidence_sdk::kernel::{Reconciler, Runner};
 /// use konfidence_sdk::registry::{FakeCryptography, MemoryRegistry};
 /// use konfidence_sdk::store::{Key, MemoryStore, ObjectStore};
@@ -121,7 +121,7 @@ struct Ports {
 ///     },
 /// }))?;
 ///
-/// let assembly = Assembly::new(Arc::new(registry), Arc::new(FakeCryptography::default()), Settings::default());
+/// let assembly = Assembly::new(Arc::new(registry), Arc::new(FakeCryptography::default()), AssemblySettings::default());
 /// let now: Timestamp = "2026-07-27T14:30:52.007Z".parse()?;
 /// let reconciler = Reconciler::over(assembly, store.clone(), Arc::new(now), Arc::new(NoEvents));
 /// Runner::new(&reconciler, store.clone()).run_until_idle().await?;
@@ -133,7 +133,7 @@ struct Ports {
 /// ```
 #[derive(Clone)]
 pub struct Assembly {
-    settings: Arc<Settings>,
+    settings: Arc<AssemblySettings>,
     ports: Ports,
     background: Background<TemplateKey>,
     checks: Arc<Checks>,
@@ -142,7 +142,7 @@ pub struct Assembly {
 
 impl Assembly {
     /// Returns the domain over its two ports. The crate `konfidence-registry` has the real ones.
-    pub fn new(registry: Arc<dyn Registry>, cryptography: Arc<dyn Cryptography>, settings: Settings) -> Self {
+    pub fn new(registry: Arc<dyn Registry>, cryptography: Arc<dyn Cryptography>, settings: AssemblySettings) -> Self {
         let (ports, background) = (Ports { registry, cryptography }, Background::default());
         let checks = Arc::new(Checks::new(ports.clone(), background.clone()));
         Self { settings: Arc::new(settings), ports, background, checks, shared_login: SharedLogin::default() }
@@ -155,7 +155,7 @@ impl Assembly {
     }
 
     /// Returns the settings.
-    pub fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &AssemblySettings {
         &self.settings
     }
 

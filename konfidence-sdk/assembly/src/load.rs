@@ -15,14 +15,14 @@ use super::fault::Fault;
 use super::keys::Keys;
 use super::push::Pushed;
 use super::record::Record;
-use super::{Assembly, AssemblyStore, Memory, Settings, Template, TemplateKey, affected, latest_vector};
+use super::{Assembly, AssemblySettings, AssemblyStore, Memory, Template, TemplateKey, affected, latest_vector};
 
 /// Maximum number of templates in a chain of bases, the dependent included (A36).
 pub(super) const MAX_CHAIN: usize = 16;
 
 /// A template, the templates that concern it, and the answers of registries that it asked for.
 pub struct Snapshot {
-    pub(super) settings: Arc<Settings>,
+    pub(super) settings: Arc<AssemblySettings>,
     /// `None` if the template is absent, external, being deleted or unreadable.
     pub(super) template: Option<Arc<Template>>,
     /// Whether the record does not parse and that has not been reported.
@@ -96,7 +96,7 @@ pub(super) async fn load(
 
 async fn other_writer(
     read: &Read<'_>,
-    settings: &Settings,
+    settings: &AssemblySettings,
     key: &TemplateKey,
     template: &Arc<Template>,
 ) -> Result<Option<String>, StoreError> {
@@ -112,7 +112,12 @@ async fn other_writer(
 }
 
 /// Reads the base `name` of `key`, and follows the chain to find a cycle.
-async fn follow(read: &Read<'_>, settings: &Settings, key: &TemplateKey, name: &str) -> Result<Base, StoreError> {
+async fn follow(
+    read: &Read<'_>,
+    settings: &AssemblySettings,
+    key: &TemplateKey,
+    name: &str,
+) -> Result<Base, StoreError> {
     let (mut chain, mut next, mut base) = (vec![key.name().to_owned()], Some(name.to_owned()), None);
     while let Some(name) = next.take() {
         if name == key.name() {

@@ -16,7 +16,7 @@ pub use crate::internal::durations::parse_duration;
 /// and could delay a retry or a deadline for years. Each rule chooses what it counts as instead.
 ///
 /// ```
-/// use konfidence_sdk::clock::{after, trusted};
+/// use konfidence_sdk_core::clock::{after, trusted};
 /// use konfidence_sdk::{SignedDuration, Timestamp};
 ///
 /// let now = Timestamp::UNIX_EPOCH;
@@ -38,7 +38,7 @@ pub fn after(time: Timestamp, wait: SignedDuration) -> Timestamp {
 ///
 /// ```
 /// use konfidence_sdk::clock::Clock;
-/// let noon: jiff::Timestamp = "2026-03-01T12:00:00Z".parse().unwrap();
+/// let noon: konfidence_sdk::Timestamp = "2026-03-01T12:00:00Z".parse().unwrap();
 /// assert_eq!(noon.now(), noon);
 /// ```
 pub trait Clock: Send + Sync {
@@ -142,7 +142,7 @@ impl Clock for ManualClock {
 ///
 /// ```
 /// use jiff::{SignedDuration, Timestamp};
-/// use konfidence_sdk::clock::{Clock, ManualClock, ScaledClock};
+/// use konfidence_sdk_core::clock::{Clock, ManualClock, ScaledClock};
 ///
 /// let real = ManualClock::new(Timestamp::UNIX_EPOCH); // in a program: `SystemClock`
 /// let clock = ScaledClock::new(real.clone(), "2027-03-27T22:00:00Z".parse()?, 600.0);

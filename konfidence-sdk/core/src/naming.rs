@@ -20,7 +20,7 @@ const HASH: usize = 25;
 /// a dot before its sequence, so no config, however named, shares a name with another.
 ///
 /// ```
-/// assert_eq!(konfidence_sdk::naming::promotion_name("menu-to-dev", 7), "menu-to-dev-7");
+/// assert_eq!(konfidence_sdk_core::naming::promotion_name("menu-to-dev", 7), "menu-to-dev-7");
 /// ```
 pub fn promotion_name(config: &str, sequence: i64) -> String {
     let whole = format!("{config}-{sequence}");
@@ -38,7 +38,7 @@ pub fn promotion_name(config: &str, sequence: i64) -> String {
 /// shortened value equals an unshortened one.
 ///
 /// ```
-/// assert_eq!(konfidence_sdk::naming::config_label("menu-to-dev"), "menu-to-dev");
+/// assert_eq!(konfidence_sdk_core::naming::config_label("menu-to-dev"), "menu-to-dev");
 /// ```
 pub fn config_label(config: &str) -> String {
     if config.len() <= LABEL_MAX {
@@ -56,7 +56,7 @@ const MANAGED_HASH: usize = 8;
 /// 46 that a landscape's name may have.
 ///
 /// ```
-/// assert_eq!(konfidence_sdk::naming::managed_namespace("bakery", "eu"), "kden-l-eu-qzrh65pn");
+/// assert_eq!(konfidence_sdk_core::naming::managed_namespace("bakery", "eu"), "kden-l-eu-qzrh65pn");
 /// ```
 pub fn managed_namespace(project: &str, landscape: &str) -> String {
     format!("{}-{}", managed_namespace_stem(landscape), fnv(&format!("{project}:{landscape}"), MANAGED_HASH))

@@ -70,9 +70,8 @@ pub const MANAGER: &str = "delivery-controller";
 /// Returns the vector id: the name of the objects of one generation of a Stage, and the value of `x-vector-id`.
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery}; }
 /// let vector = "registry.example.com/bakery//bakery.example/menu:2026.9.1-060000000Z";
-/// assert_eq!(konfidence_sdk::delivery::vector_id("dev", vector, 1), "dev-454d9sd667v7z");
+/// assert_eq!(konfidence_sdk_delivery::vector_id("dev", vector, 1), "dev-454d9sd667v7z");
 /// ```
 pub fn vector_id(stage: &str, vector: &str, generation: i64) -> String {
     konfidence_sdk_core::internal::vector_id(stage, vector, generation)

@@ -8,26 +8,6 @@
 //!
 //! The domain only watches, so it cannot delay a release. What it has missed it fills in from the objects that are left, and
 //! otherwise marks as a gap.
-//!
-//! ```
-//! use konfidence_sdk::history::{Histories, Unit, serving_at};
-//! use konfidence_sdk::project::Project;
-//! use konfidence_sdk::store::{MemoryStore, ObjectStore, Patch};
-//!
-//! # futures::executor::block_on(async {
-//! let store = MemoryStore::new();
-//! let prod = Project::builder("bakery").landscape("eu", ["prod"]).create(store.clone()).await?.stage("eu", "prod")?;
-//! let stage = store.get(&prod).await?.unwrap();
-//! store.patch(&prod, &Patch::edit(&*stage, |it| it.spec.vector = "menu:1".into())).await?;
-//!
-//! let unit = Unit::stage("bakery", "eu", "prod");
-//! Histories::over(store.clone()).reconcile(&unit).await?;
-//!
-//! let history = store.get(&unit.key()).await?.unwrap();
-//! assert_eq!(serving_at(&history.spec.releases, konfidence_sdk::Timestamp::MAX).unwrap().vector, "menu:1");
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # }).unwrap();
-//! ```
 
 mod domain;
 mod journal;

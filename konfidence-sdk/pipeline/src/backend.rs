@@ -8,7 +8,7 @@ use konfidence_types::pipeline::argocd::AppProject;
 use konfidence_types::pipeline::{BackendReason, Cluster, Environment};
 use kube::core::{ResourceExt, Selector, SelectorExt};
 
-use super::Settings;
+use super::PipelineSettings;
 
 /// Why an Order may not deploy.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl Barred {
 }
 
 /// Returns the key of an Environment's project.
-pub fn project_of(environment: &Environment, settings: &Settings) -> Key<AppProject> {
+pub fn project_of(environment: &Environment, settings: &PipelineSettings) -> Key<AppProject> {
     Key::new(&*settings.argocd_namespace, &*environment.spec.deployer.argo_cd.project)
 }
 
@@ -57,7 +57,7 @@ pub fn admits(
     environment: &Environment,
     clusters: &[Arc<Cluster>],
     project: &Seen<AppProject>,
-    settings: &Settings,
+    settings: &PipelineSettings,
 ) -> Result<(), Barred> {
     let barred = |reason, message| Err(Barred { reason, message });
     let (name, namespace) = (environment.name_any(), environment.namespace().unwrap_or_default());

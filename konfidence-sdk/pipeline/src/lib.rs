@@ -68,7 +68,7 @@ pub use render::objects::rendered_objects;
 pub use render::{MAX_BYTES, RENDERED, product_revision};
 #[doc(inline)]
 pub use serving::{ServingAction, ServingUnit, Servings, Transition, application_name};
-pub use settings::Settings;
+pub use settings::PipelineSettings;
 pub use store::PipelineStore;
 pub use views::{
     Column, Edge, Graph, GraphEnvironment, GraphStage, NextPreparation, OpenPromotion, Pipelines, UserStep, ViewStore,

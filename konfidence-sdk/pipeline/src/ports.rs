@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 
 use konfidence_sdk_core::registry::{Cryptography, HostPolicy, Registry, SharedLogin};
 
-use super::Settings;
+use super::PipelineSettings;
 use super::keys::Loaded;
 
 /// The settings and the ports that all reconcilers of pipelines use. Clones share the signing key that was read last.
 #[derive(Clone)]
 pub struct Ports {
-    pub(super) settings: Settings,
+    pub(super) settings: PipelineSettings,
     pub(super) registry: Arc<dyn Registry>,
     pub(super) cryptography: Arc<dyn Cryptography>,
     pub(super) hosts: HostPolicy,
@@ -21,7 +21,7 @@ pub struct Ports {
 
 impl Ports {
     /// Returns the ports, with which every host may be named.
-    pub fn new(settings: Settings, registry: Arc<dyn Registry>, cryptography: Arc<dyn Cryptography>) -> Self {
+    pub fn new(settings: PipelineSettings, registry: Arc<dyn Registry>, cryptography: Arc<dyn Cryptography>) -> Self {
         Self {
             settings,
             registry,

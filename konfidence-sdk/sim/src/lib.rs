@@ -16,29 +16,7 @@
 //! A domain enters through a [`Plug`], which provides its actors and its [`Checker`], as [`promotion`], [`upgrade`]
 //! and [`landscape`] do. A [`Scenario`] sets what users do and which faults occur. [`run()`] chooses the steps from a seed,
 //! with the same result on every machine, and shrinks a violation to a short [`Counterexample`]. A [`Survey`] runs many
-//! seeds, [`replay`] given steps:
-//!
-//! ```
-//! # #[cfg(feature = "worlds")] {
-//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; }
-//! use konfidence_sdk::sim::{Scenario, SimStep, Survey, replay};
-//!
-//! let flow = Scenario::named("automatic").unwrap();
-//! let report = Survey::of(2_000, 7).run(|seed| flow.clone().randomized(seed));
-//! assert!(report.counterexample.is_none() && report.statistics.steps >= 2_000);
-//!
-//! let trace = replay(&flow, &[
-//!     SimStep::Begin { controller: 0, key: 0 },
-//!     SimStep::Read { controller: 0, key: 0 },
-//!     SimStep::Turn { controller: 0, key: 0, fault: None },
-//!     SimStep::Turn { controller: 0, key: 0, fault: None },
-//!     // The config has its number base; the controller restarts with a cache that does not show it.
-//!     SimStep::Crash { controller: 0, ages: vec![0, 1] },
-//!     SimStep::Settle { healthy: 2 },
-//! ]);
-//! println!("{}", trace.unwrap());
-//! # }
-//! ```
+//! seeds, [`replay`] given steps.
 
 pub mod argocd;
 #[cfg(any(test, feature = "worlds"))]

@@ -7,6 +7,7 @@ use konfidence_sdk_core::internal::marks::{GATED, MARK, Marked};
 use konfidence_sdk_core::internal::vector_version::is_called;
 #[cfg(feature = "policy")]
 use konfidence_sdk_core::policy::{Policies, StageName, internal::accept_findings};
+use konfidence_sdk_core::promotion::{Promotions, Refusal, is_version, split_vector};
 use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 
 use super::guards::{Risk, require};
@@ -15,7 +16,6 @@ use super::releases::Releases;
 use super::{Endorsed, Place, Ports, Project, ProjectError, ReleaseStore, Request};
 use crate::event::NoEvents;
 use crate::kernel::Reconciler;
-use crate::promotion::{Promotions, Refusal, is_version, split_vector};
 use crate::store::Key;
 
 /// The domains of one operation, over the same objects. It is not generic, so the rules are compiled once.
@@ -258,7 +258,7 @@ impl<'a> Entry<'a> {
     async fn rollback_warning(&self, target: &TargetRef) -> Option<String> {
         let deployment_target = self.place(&target.landscape, &target.name).await.ok()?.git;
         #[cfg(feature = "git")]
-        return crate::git::project::rollback_warning(&*deployment_target?);
+        return konfidence_sdk_git::project::rollback_warning(&*deployment_target?);
         #[cfg(not(feature = "git"))]
         deployment_target.and(None)
     }

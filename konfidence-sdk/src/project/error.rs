@@ -1,9 +1,9 @@
 //! The one error of a [`Project`](super::Project).
 
+use konfidence_sdk_core::promotion;
 use konfidence_types::{Landscape, VectorPromotion};
 
 use crate::kernel::{Classified, Interrupted, RefusalClass};
-use crate::promotion;
 use crate::store::{Key, StoreError};
 
 /// The error type for creating a project and for all operations of a [`Project`](super::Project).

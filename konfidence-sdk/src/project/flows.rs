@@ -1,9 +1,9 @@
 //! The operations of a [`Project`] on its templates and flows: publish, suspend, resume and release.
 
+use konfidence_sdk_core::promotion::split_vector;
 use konfidence_types::{VectorPromotionConfig, VectorTemplate};
 
 use super::{Project, ProjectError, Recorded, ReleaseStore, Request};
-use crate::promotion::split_vector;
 use crate::store::Key;
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {

@@ -6,12 +6,12 @@ use konfidence_sdk_core::indexes::CONFIGS_BY_TARGET;
 #[cfg(feature = "git")]
 use konfidence_sdk_core::internal::marks::{Marked, apps::IN_GIT};
 use konfidence_sdk_core::policy::{CheckReport, OverrideFor, StageName};
+use konfidence_sdk_core::promotion::{Refusal, is_version};
 use konfidence_types::policy::GateRecord;
 use konfidence_types::{GoDuration, VectorPromotion, VectorPromotionConfig};
 
 use super::entry::Entry;
 use super::{Place, Project, ProjectError, Recorded, ReleaseStore, Request};
-use crate::promotion::{Refusal, is_version};
 use crate::store::{Key, Query};
 
 /// How long an override lasts unless the request names a time.

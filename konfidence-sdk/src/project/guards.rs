@@ -9,6 +9,7 @@ use konfidence_sdk_core::internal::marks::{
     Marked, ROLLBACK, has_application, has_withdrawn, is_active, is_rolled_back, vector_history,
 };
 use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
+use konfidence_sdk_core::promotion::Phase;
 use konfidence_sdk_core::release::deployed;
 use konfidence_sdk_core::release::eligibility::{FAILING, consent};
 use konfidence_types::condition_type::READY;
@@ -20,7 +21,6 @@ use kube::ResourceExt;
 use super::ProjectError;
 use super::entry::Entry;
 use crate::kernel::Reader;
-use crate::promotion::Phase;
 use crate::store::{Key, StoreError};
 
 const CAN_PUSH: bool = cfg!(all(feature = "application", feature = "delivery", feature = "policy"));
@@ -220,8 +220,8 @@ fn of_source(promotion: &VectorPromotion, source: &StoredStage, is_through_git: 
 #[cfg(feature = "git")]
 fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option<&DeploymentTarget>) -> Vec<Risk> {
     let (name, stage) = (promotion.name_any(), &promotion.spec.target.name);
-    let risk = |hotfix: crate::git::project::ReplacedHotfix| {
-        let crate::git::project::ReplacedHotfix { name: hotfix, by_newer, .. } = hotfix;
+    let risk = |hotfix: konfidence_sdk_git::project::ReplacedHotfix| {
+        let konfidence_sdk_git::project::ReplacedHotfix { name: hotfix, by_newer, .. } = hotfix;
         if by_newer {
             let statement = format!(
                 "promotion {name} replaces the hotfix {hotfix} in {stage} with a later version; make sure that the \
@@ -232,7 +232,10 @@ fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option
         let statement = format!("promotion {name} would take the hotfix {hotfix} out of {stage}");
         Risk { statement, names: vec![hotfix], is_hotfix: true, needs_code: false }
     };
-    crate::git::project::replaced_hotfixes(target, source, &promotion.spec.vector).into_iter().map(risk).collect()
+    konfidence_sdk_git::project::replaced_hotfixes(target, source, &promotion.spec.vector)
+        .into_iter()
+        .map(risk)
+        .collect()
 }
 
 #[cfg(feature = "git")]
@@ -245,7 +248,7 @@ impl Entry<'_> {
         (target, source): (&StoredStage, &StoredStage),
         has_code: bool,
     ) -> Result<(), ProjectError> {
-        use crate::git::project::internal::{Concerns, LandscapeStage};
+        use konfidence_sdk_git::project::internal::{Concerns, LandscapeStage};
 
         let spec = &promotion.spec;
         let Some(stage) = target.stage.clone() else { return Ok(()) };

@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
+use konfidence_sdk_core::promotion::{Asked, Phase, Promotions, Refusal, RequestedRollback, RollbackRequest};
 use konfidence_types::policy::Author;
 use konfidence_types::{TargetRef, VectorPromotion};
 #[cfg(feature = "policy")]
 use {
-    crate::policy::{GateState, MAX_OVERRIDE, OverrideFor, Policies, StageName},
     konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_FROM,
     konfidence_sdk_core::internal::marks::{GATED, Marked},
     konfidence_sdk_core::policy::internal::cast_vote,
+    konfidence_sdk_core::policy::{GateState, MAX_OVERRIDE, OverrideFor, Policies, StageName},
     kube::ResourceExt,
 };
 
 use super::ProjectError;
 use crate::kernel::{Classified, Reconciler, RefusalClass};
-use crate::promotion::{Asked, Phase, Promotions, Refusal, RequestedRollback, RollbackRequest};
 use crate::store::Key;
 
 /// The writes of an approval and of a rollback, which concern both the promotion and its Stage's gates.

@@ -1,10 +1,10 @@
 //! The JSON schema of `konfidence.yaml`, for both ways of deploying (D1, V132).
 
+use konfidence_sdk_git::project::Project;
+use konfidence_sdk_git::project::internal::Apps;
 use serde_json::{Value, json};
 
 use crate::application::Config;
-use crate::git::project::Project;
-use crate::git::project::internal::Apps;
 
 /// Returns the JSON schema of `konfidence.yaml`.
 ///

@@ -1,12 +1,12 @@
 //! Projects from the builder, on the store in memory.
 
 use futures::executor::block_on;
+use konfidence_sdk_core::naming::managed_namespace;
 use konfidence_types::{SourceRef, TargetRef};
 use serde_json::json;
 
 use super::{Place, Project, ProjectBuilder, ProjectError, Request};
 use crate::kernel::Runner;
-use crate::naming::managed_namespace;
 use crate::promotion::Promotions;
 use crate::store::{Key, MemoryStore, Namespace};
 

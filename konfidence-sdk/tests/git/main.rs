@@ -19,15 +19,15 @@ use std::sync::Arc;
 
 use futures::executor::block_on;
 use host::{FILE, remote};
-use konfidence_sdk::assembly::{self, Assembly};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::Git;
-use konfidence_sdk::git::kinds::Application;
 use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::registry::FakeCryptography;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Patch};
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorTemplate};
+use konfidence_sdk_assembly::{self as assembly, Assembly};
+use konfidence_sdk_git::kinds::Application;
 use proptest::prelude::*;
 use serde_json::json;
 use world::World;

@@ -1,8 +1,8 @@
 //! What `init` proposes for a checkout, and what the patterns of apps stand for.
 
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::internal::{Apps, History, ProposedStage, Survey, Tree};
-use konfidence_sdk::git::project::{self, Project, StageFiles};
+use konfidence_sdk_git::project::internal::{Apps, History, ProposedStage, Survey, Tree};
+use konfidence_sdk_git::project::{self, Project, StageFiles};
 
 use crate::host::{URL, remote};
 

@@ -1,7 +1,7 @@
 //! What the statuses of Argo CD and Flux show where no pod is seen.
 
-use konfidence_sdk::git::kinds::{Application, HelmRelease, Kustomization};
 use konfidence_sdk::types::Stage;
+use konfidence_sdk_git::kinds::{Application, HelmRelease, Kustomization};
 use serde_json::{Value, json};
 
 use crate::host::{FILE, URL};

@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use futures::executor::block_on;
 use konfidence_sdk::clock::ManualClock;
-use konfidence_sdk::delivery::{self, Delivery};
-use konfidence_sdk::git::kinds::Application;
 use konfidence_sdk::git::{GitReleases, Settings, VectorSource};
 use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::registry::MemoryRegistry;
@@ -15,6 +13,8 @@ use konfidence_sdk::store::{
 };
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::{DeploymentTarget, VectorDeployment};
+use konfidence_sdk_delivery::{self as delivery, Delivery};
+use konfidence_sdk_git::kinds::Application;
 use serde_json::{Value, json};
 
 use crate::host::{FILE, Host, URL};

@@ -1,6 +1,6 @@
 //! The commits that are refused, by Konfidence or by the host, and what lets them go on.
 
-use konfidence_sdk::git::kinds::Application;
+use konfidence_sdk_git::kinds::Application;
 use serde_json::json;
 
 use crate::world::World;

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use konfidence_sdk::kernel::Fact;
-use konfidence_sdk::sim::internal::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::{SourceRef, TargetRef};
+use konfidence_sdk_sim::internal::fixture::{InterceptedStore, patch};
 use serde_json::{Value, json};
 
 use crate::operations::fixture::{Fixture, config, noon, promotion_key, stage, succeeded};

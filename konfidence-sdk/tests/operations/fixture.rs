@@ -7,7 +7,6 @@ use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Fact, Reconciler};
 use konfidence_sdk::promotion::{PromotionStore, Promotions, Refusal};
-use konfidence_sdk::sim::internal::fixture::patch;
 use konfidence_sdk::store::{
     FaultyStore, Key, Listed, MemoryStore, Namespace, Object, ObjectStore, Precondition, Query, RecordingStore,
 };
@@ -15,6 +14,7 @@ use konfidence_sdk::types::{
     Landscape, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, VectorPromotionConfigSpec,
     VectorTemplate, label,
 };
+use konfidence_sdk_sim::internal::fixture::patch;
 use serde_json::{Value, json};
 
 pub(crate) type Store = RecordingStore<FaultyStore<MemoryStore>>;

@@ -2,9 +2,9 @@
 
 use futures::FutureExt;
 use konfidence_sdk::promotion::{Promotions, Refusal};
-use konfidence_sdk::sim::internal::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{Fault, Key, ObjectStore, Precondition, StoreError, Verb};
 use konfidence_sdk::types::{VectorPromotion, VectorTemplate};
+use konfidence_sdk_sim::internal::fixture::{InterceptedStore, patch};
 use serde_json::{Value, json};
 
 use crate::operations::fixture::{Fixture, config, noon, promotion_key, succeeded};

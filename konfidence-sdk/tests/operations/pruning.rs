@@ -1,9 +1,9 @@
 //! Operations and reconciles against a server that silently prunes or changes a field (P57, P58).
 
 use konfidence_sdk::promotion::Refusal;
-use konfidence_sdk::sim::internal::fixture::InterceptedStore;
 use konfidence_sdk::store::{Fault, FaultyStore, ObjectStore, Verb};
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotion};
+use konfidence_sdk_sim::internal::fixture::InterceptedStore;
 use serde_json::{Value, json};
 
 use crate::operations::fixture::{Fixture, config, noon, promotion_key};

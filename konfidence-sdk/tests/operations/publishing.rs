@@ -1,9 +1,9 @@
 //! Publication of a vector, and the vector that a version alone stands for.
 
 use konfidence_sdk::promotion::Refusal;
-use konfidence_sdk::sim::internal::fixture::patch;
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorTemplate};
+use konfidence_sdk_sim::internal::fixture::patch;
 use serde_json::{Value, json};
 
 use crate::operations::fixture::{Fixture, config};

@@ -1,10 +1,10 @@
 //! The summary of a flow, and the operations that depend on what a user saw of it.
 
 use konfidence_sdk::promotion::Asked;
-use konfidence_sdk::promotion::{FlowState, FlowSummary, Inbox, Refusal, Snapshot, load};
-use konfidence_sdk::sim::internal::fixture::InterceptedStore;
 use konfidence_sdk::store::Verb;
 use konfidence_sdk::types::condition;
+use konfidence_sdk_core::promotion::{FlowState, FlowSummary, Inbox, Refusal, Snapshot, load};
+use konfidence_sdk_sim::internal::fixture::InterceptedStore;
 use serde_json::json;
 
 use crate::operations::fixture::{Fixture, config, promotion_key, succeeded};

@@ -1,7 +1,7 @@
 //! Suspension and resumption (P14, P39).
 
-use konfidence_sdk::sim::internal::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{ObjectStore, Verb};
+use konfidence_sdk_sim::internal::fixture::{InterceptedStore, patch};
 use serde_json::json;
 
 use crate::operations::fixture::{Fixture, config};

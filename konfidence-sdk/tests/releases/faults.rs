@@ -1,10 +1,10 @@
 //! Rollouts under crashes, and under second controllers with old caches.
 
-use konfidence_sdk::delivery::{self, Delivery};
-use konfidence_sdk::policy::{self, Policies};
 use konfidence_sdk::promotion::{Asked, RollbackRequest};
 use konfidence_sdk::store::{Object, StaleStore};
 use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::policy::{self, Policies};
+use konfidence_sdk_delivery::{self as delivery, Delivery};
 use konfidence_sdk_sim::internal::Random;
 use konfidence_types::delivery::{StageVersion, VectorActivation, VectorDeployment};
 use konfidence_types::gateway::HttpRoute;

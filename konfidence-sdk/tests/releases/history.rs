@@ -1,6 +1,6 @@
 //! The history of a Stage.
 
-use konfidence_sdk::history::{outcome, serving_at, totals};
+use konfidence_sdk_history::{outcome, serving_at, totals};
 use konfidence_types::history::{Release, StageHistory};
 use konfidence_types::policy::GateRecord;
 

@@ -20,21 +20,21 @@ pub(super) use serde_json::{Value, json};
 use super::invariants::{Invariants, Killed, share};
 use konfidence_sdk::application::LiveObjects;
 use konfidence_sdk::clock::{Clock, ManualClock};
-use konfidence_sdk::delivery::remote::{Contacts, Keeper, Tethered, stand_in};
 use konfidence_sdk::delivery::{Delivery, Settings};
-use konfidence_sdk::deployer::VectorSource;
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::history::Histories;
-use konfidence_sdk::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
 use konfidence_sdk::notification::Notifications;
 use konfidence_sdk::outgoing::{NoResponse, Outgoing, Request, Response};
-use konfidence_sdk::policy::{Checks, Policies, Readings, Refusal, RolloutState, StageGates, StageName};
 use konfidence_sdk::project::{self, Endorsed, Place, Project};
 use konfidence_sdk::promotion::Promotions;
-pub(super) use konfidence_sdk::sim::internal::fixture::NamedObjects;
-use konfidence_sdk::sim::internal::fixture::{condition_of, describe, pass_time};
 pub(super) use konfidence_sdk::store::Key;
 use konfidence_sdk::store::{MemoryStore, Object};
+use konfidence_sdk_core::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
+use konfidence_sdk_core::policy::{Checks, Policies, Readings, Refusal, RolloutState, StageGates, StageName};
+use konfidence_sdk_delivery::remote::{Contacts, Keeper, Tethered, stand_in};
+use konfidence_sdk_deployer::VectorSource;
+pub(super) use konfidence_sdk_sim::internal::fixture::NamedObjects;
+use konfidence_sdk_sim::internal::fixture::{condition_of, describe, pass_time};
 
 /// A Tuesday.
 const START: &str = "2026-09-01T06:00:00Z";

@@ -3,8 +3,8 @@
 use futures::executor::block_on;
 use jiff::SignedDuration;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::sim::kratix::{ATTEMPTS, HEALTH, Kratix, revision};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_sim::kratix::{ATTEMPTS, HEALTH, Kratix, revision};
 
 use crate::upgrade::fixture::*;
 

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use konfidence_sdk::application::Object;
 use konfidence_sdk::application::format::StagePlan;
-use konfidence_sdk::application::impact::{Direction, Impact, StoredStage};
+use konfidence_sdk_application::impact::{Direction, Impact, StoredStage};
 use real_apiserver::tools;
 use tokio::time::Instant;
 

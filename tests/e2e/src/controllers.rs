@@ -5,7 +5,7 @@ use std::sync::Arc;
 use konfidence_controllers::metrics::Metrics;
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
-use konfidence_sdk::sim::kratix::{self, Behaviour, Kratix};
+use konfidence_sdk_sim::kratix::{self, Behaviour, Kratix};
 use kube::Client;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;

@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use e2e::{Kind, Server, Turn};
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::store::conformance::{self, ClusterProbe, Probe, Site, Subject};
 use konfidence_sdk::store::{ObjectStore, StoreError};
+use konfidence_sdk_core::store::conformance::{self, ClusterProbe, Probe, Site, Subject};
 use konfidence_types::crds;
 
 struct OnAServer {

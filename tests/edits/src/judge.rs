@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk::sim::internal::fixture::{items, text};
+use konfidence_sdk_sim::internal::fixture::{items, text};
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Value, json};
 

@@ -5,8 +5,8 @@ mod incidents;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use konfidence_sdk::sim::internal::fixture::{condition_of, describe, items, text};
 use konfidence_sdk_core::internal::marks::ABORTED;
+use konfidence_sdk_sim::internal::fixture::{condition_of, describe, items, text};
 use serde_json::Value;
 
 use crate::app::{App, Fault, Form, unowned_service};

@@ -1,6 +1,6 @@
 //! The generator: a seed gives a first version, and steps that each compose edits with an event.
 
-use konfidence_sdk::sim::internal::Random;
+use konfidence_sdk_sim::internal::Random;
 use serde_json::{Value, json};
 
 use crate::app::{App, Fault, Form, neighbour};

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use futures::FutureExt;
 use jiff::Timestamp;
 use konfidence_sdk::kernel::{CheckResult, Domain, Facts, LiveChecks, Plan, Reader, Report};
-use konfidence_sdk::promotion::{Check, Inbox, PromotionStore, Promotions, Snapshot, load};
 use konfidence_sdk::sim::ServerBug;
+use konfidence_sdk_core::promotion::{Check, Inbox, PromotionStore, Promotions, Snapshot, load};
 
 use crate::hash::{hash_of, mix};
 use crate::model::Exploration;

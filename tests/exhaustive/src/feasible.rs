@@ -6,7 +6,7 @@
 //! conditional write. The longer plan may be another waiting one, or one that an idle controller can begin, because
 //! the views that lead to it stay in the history.
 
-use konfidence_sdk::promotion::Action;
+use konfidence_sdk_core::promotion::Action;
 
 use crate::hash::{hash_of, mix};
 use crate::model::Exploration;

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use konfidence_sdk::promotion::{Action, Phase};
-use konfidence_sdk::sim::promotion::invariants::{self, Created, WriteHistory};
 use konfidence_sdk::sim::{Author, Violation, violates};
 use konfidence_sdk::store::Key;
+use konfidence_sdk_core::promotion::{Action, Phase};
+use konfidence_sdk_sim::promotion::invariants::{self, Created, WriteHistory};
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig};
 use kube::core::ResourceExt;
 

@@ -11,10 +11,10 @@ use std::fmt::Arguments;
 use futures::FutureExt;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::event::NoEvents;
-use konfidence_sdk::kernel::{End, Ports, apply};
-use konfidence_sdk::promotion::{Memory, Phase, Promotions};
-use konfidence_sdk::sim::promotion::invariants::FlowAtRest;
 use konfidence_sdk::sim::{Violation, violates};
+use konfidence_sdk_core::kernel::{End, Ports, apply};
+use konfidence_sdk_core::promotion::{Memory, Phase, Promotions};
+use konfidence_sdk_sim::promotion::invariants::FlowAtRest;
 use konfidence_types::{Stage, VectorTemplate};
 use kube::core::ResourceExt;
 

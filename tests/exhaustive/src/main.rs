@@ -10,7 +10,7 @@ use std::thread;
 use clap::Parser;
 use exhaustive::{Limits, Outcome, Scenario, explore, row, scenarios, table, write_table};
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::sim::promotion::Bug;
+use konfidence_sdk_sim::promotion::Bug;
 
 /// The server bugs that the search can inject.
 const BUGS: [Bug; 6] = [

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_sdk::kernel::{CheckResult, Op, Step, Task, Write};
-use konfidence_sdk::promotion::{Action, Promotions};
 use konfidence_sdk::sim::Author;
-use konfidence_sdk::sim::promotion::Bug;
 use konfidence_sdk::store::Key;
+use konfidence_sdk_core::promotion::{Action, Promotions};
+use konfidence_sdk_sim::promotion::Bug;
 use konfidence_types::VectorPromotionConfig;
 use serde_json::Value;
 use stateright::{Model, Property};

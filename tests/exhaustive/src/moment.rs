@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk::promotion::Phase;
 use konfidence_sdk::store::engine::Document;
 use konfidence_sdk::store::{Object, Version};
+use konfidence_sdk_core::promotion::Phase;
 use konfidence_types::{VectorPromotion, VectorPromotionConfig, annotation};
 use serde_json::Value;
 

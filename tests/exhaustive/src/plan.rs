@@ -8,9 +8,9 @@ use std::sync::Arc;
 use futures::FutureExt;
 use jiff::Timestamp;
 use konfidence_sdk::event::NoEvents;
-use konfidence_sdk::kernel::{Op, Plan, Ports, Report, Step, Target, Task, Then, VersionBook, perform_step};
-use konfidence_sdk::promotion::{Action, Memory, Promotions, Snapshot, StageWriteFailure};
 use konfidence_sdk::store::Version;
+use konfidence_sdk_core::kernel::{Op, Plan, Ports, Report, Step, Target, Task, Then, VersionBook, perform_step};
+use konfidence_sdk_core::promotion::{Action, Memory, Promotions, Snapshot, StageWriteFailure};
 use konfidence_types::annotation;
 use kube::core::ResourceExt;
 

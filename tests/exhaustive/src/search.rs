@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::sim::promotion::Bug;
+use konfidence_sdk_sim::promotion::Bug;
 use stateright::{Checker, Model};
 
 use crate::model::{Exploration, HOLDS};

@@ -6,8 +6,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use konfidence_sdk::sim::promotion::Bug;
 use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError};
+use konfidence_sdk_sim::promotion::Bug;
 use serde_json::{Value, json};
 
 use crate::moment::{Kind, Moment, Stored, View};
@@ -266,7 +266,8 @@ mod tests {
             let object = serde_json::from_value::<VectorPromotion>(promotion(flow, &HandMade { name, ..LOW })).unwrap();
             store.create(&object).await.unwrap();
         }
-        let query = Query::<VectorPromotion>::within("bakery").by(konfidence_sdk::indexes::PROMOTIONS_BY_CONFIG, "one");
+        let query =
+            Query::<VectorPromotion>::within("bakery").by(konfidence_sdk_core::indexes::PROMOTIONS_BY_CONFIG, "one");
         let listed = store.list(&query).await.unwrap().items;
         lines.extend(listed.into_iter().map(|promotion| describe(Ok(promotion), &mut None)));
         lines

@@ -36,9 +36,9 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use konfidence_sdk::naming::promotion_name;
-use konfidence_sdk::promotion::{Phase, conditions_of, controller_uid};
-use konfidence_sdk::sim::promotion::invariants::is_member;
+use konfidence_sdk_core::naming::promotion_name;
+use konfidence_sdk_core::promotion::{Phase, conditions_of, controller_uid};
+use konfidence_sdk_sim::promotion::invariants::is_member;
 use konfidence_types::{VectorPromotion, VectorPromotionConfig, condition, condition_type};
 
 use crate::hash::hash_of;

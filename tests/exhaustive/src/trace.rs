@@ -2,7 +2,7 @@
 
 use konfidence_sdk::kernel::Step;
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::sim::promotion::invariants::describe;
+use konfidence_sdk_sim::promotion::invariants::describe;
 
 use crate::model::{Exploration, Transition};
 use crate::moment::{Kind, View};

@@ -2,8 +2,8 @@
 
 use futures::FutureExt;
 use jiff::Timestamp;
-use konfidence_sdk::promotion::{Phase, Promotions, controller_uid};
 use konfidence_sdk::store::Key;
+use konfidence_sdk_core::promotion::{Phase, Promotions, controller_uid};
 use konfidence_types::VectorPromotion;
 use kube::core::ResourceExt;
 use serde_json::json;

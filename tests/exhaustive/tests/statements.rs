@@ -1,7 +1,7 @@
 //! Small scenarios explored completely, soundness of the reductions, and server bugs that the search must find.
 
 use exhaustive::{GATED, LOW, Limits, Numbers, Outcome, Quota, Scenario, explore, scenarios};
-use konfidence_sdk::sim::promotion::Bug;
+use konfidence_sdk_sim::promotion::Bug;
 
 /// Maximum length of a trace to an expected violation.
 const DEPTH: usize = 12;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use clap::{Parser, ValueEnum};
 use konfidence_sdk::sim::promotion::{Flows, UserAction};
 use konfidence_sdk::sim::upgrade::Fleet;
-use konfidence_sdk::sim::{Plug, Scenario, Stopwatch, Survey, SurveyReport, TimeProfile};
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotionConfig, VectorPromotionConfigSpec};
+use konfidence_sdk_sim::{Plug, Scenario, Stopwatch, Survey, SurveyReport, TimeProfile};
 use rustix::time::{ClockId, clock_gettime};
 
 #[global_allocator]

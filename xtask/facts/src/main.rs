@@ -9,7 +9,7 @@ use std::error::Error;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_controllers::domains::{ALL, Context, Flags};
-use konfidence_sdk::application::impact::Rule;
+use konfidence_sdk_application::impact::Rule;
 use konfidence_types::{crds, pipeline};
 use serde_json::json;
 

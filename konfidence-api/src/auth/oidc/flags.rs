@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use konfidence_sdk::clock::parse_duration;
-use konfidence_sdk::text::decode_lossy;
+use konfidence_sdk_core::clock::parse_duration;
+use konfidence_sdk_core::text::decode_lossy;
 use openidconnect::IssuerUrl;
 use openidconnect::url::Url;
 use serde_json::Value;

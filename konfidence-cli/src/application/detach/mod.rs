@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::future::try_join_all;
-use konfidence_sdk::application::detach::{Installation, Step, Write};
-use konfidence_sdk::clock::parse_duration;
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk_application::detach::{Installation, Step, Write};
+use konfidence_sdk_core::clock::parse_duration;
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
 use konfidence_types::{GoDuration, Landscape, Stage};
 use serde_json::json;

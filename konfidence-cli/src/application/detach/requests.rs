@@ -1,6 +1,6 @@
 //! The requests for the reads and writes of a handover.
 
-use konfidence_sdk::application::detach::{Read, Verb, Write};
+use konfidence_sdk_application::detach::{Read, Verb, Write};
 use kube::Api;
 use kube::api::PropagationPolicy::{Background, Foreground};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, Preconditions};

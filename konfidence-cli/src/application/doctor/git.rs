@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk::git::project::internal::{AUTO_JOIN, HostFinding, examine_host};
-use konfidence_sdk::git::project::{Project, why_unconfirmable};
+use konfidence_sdk_git::project::internal::{AUTO_JOIN, HostFinding, examine_host};
+use konfidence_sdk_git::project::{Project, why_unconfirmable};
 use konfidence_types::Stage;
 use konfidence_types::git::GitTarget;
 use kube::api::ListParams;

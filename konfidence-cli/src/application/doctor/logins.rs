@@ -2,8 +2,8 @@
 
 use k8s_openapi::api::core::v1::{Namespace, Secret, ServiceAccount};
 use konfidence_sdk::application::RenderedStage;
-use konfidence_sdk::application::preflight::expiry;
 use konfidence_sdk::registry::{Keyring, Location, Logins, Prefix, Reference, Registry, RegistryError};
+use konfidence_sdk_application::preflight::expiry;
 use konfidence_types::delivery::{LoginIdentity, RegistryLogin};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::label;

@@ -8,8 +8,8 @@ mod installation;
 mod logins;
 
 use clap::Args;
-use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::application::{RenderedStage, shared_hosts};
+use konfidence_sdk_application::config::FILE;
+use konfidence_sdk_application::{RenderedStage, shared_hosts};
 use konfidence_types::Stage;
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use kube::api::ApiResource;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use konfidence_sdk::application::Config;
-use konfidence_sdk::application::config::FILE;
+use konfidence_sdk_application::config::FILE;
 
 use super::cloud::CloudLogin;
 use crate::failure::Failure;

@@ -1,8 +1,8 @@
 //! What a project needs in a cloud, and the steps with which GitHub's job logs in to EKS, GKE or AKS (D267).
 
-use konfidence_sdk::application::preflight::{missing_repository, nested_path};
-use konfidence_sdk::application::setup::CLOUD_KEYS;
 use konfidence_sdk::application::{Config, RenderedStage};
+use konfidence_sdk_application::preflight::{missing_repository, nested_path};
+use konfidence_sdk_application::setup::CLOUD_KEYS;
 
 /// The name of the job's session in AWS, which is the end of its user.
 const SESSION: &str = "konfidence";

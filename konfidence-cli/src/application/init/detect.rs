@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use konfidence_sdk::application::chart::given;
-use konfidence_sdk::application::config::{ChartSource, ClusterObjects, Paths, Route, Stage};
-use konfidence_sdk::application::format::SecretKey;
-use konfidence_sdk::application::{Config, RenderedStage, setup};
+use konfidence_sdk_application::chart::given;
+use konfidence_sdk_application::config::{ChartSource, ClusterObjects, Paths, Route, Stage};
+use konfidence_sdk_application::format::SecretKey;
+use konfidence_sdk_application::{Config, RenderedStage, setup};
 use serde_json::json;
 
 use super::Init;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use konfidence_sdk::application::config::Stage;
+use konfidence_sdk_application::config::Stage;
 
 use crate::application::source::{has_kustomization, has_manifests, unread_folders};
 use crate::failure::Failure;

@@ -10,8 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use konfidence_sdk::application::config::{FILE, SETUP_FILE};
-use konfidence_sdk::application::{Config, RenderedStage, setup, shared_hosts, warnings};
+use konfidence_sdk_application::config::{FILE, SETUP_FILE};
+use konfidence_sdk_application::{Config, RenderedStage, setup, shared_hosts, warnings};
 
 use super::config::ConfigFile;
 use super::source;

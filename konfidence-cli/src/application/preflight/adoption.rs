@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk::application::preflight::{Adoption, compared_objects};
 use konfidence_sdk::application::{Object, RenderedStage};
+use konfidence_sdk_application::preflight::{Adoption, compared_objects};
 use konfidence_types::Stage;
 use konfidence_types::deployer::{APPLICATION_OBJECT, HelmRelease, Kustomization};
 use konfidence_types::extension::ADOPTED;

@@ -1,8 +1,8 @@
 //! Whether a chart was rendered for the version and the APIs that its cluster has (D87).
 
 use konfidence_sdk::application::RenderedStage;
-use konfidence_sdk::application::chart::ClusterCheck;
-use konfidence_sdk::application::config::Capabilities;
+use konfidence_sdk_application::chart::ClusterCheck;
+use konfidence_sdk_application::config::Capabilities;
 
 use super::{Finding, State};
 use crate::application::source::helm;

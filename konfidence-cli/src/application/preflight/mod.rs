@@ -12,10 +12,10 @@ use std::fmt::Display;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Namespace, ResourceQuota, Secret};
-use konfidence_sdk::application::config::CI_VALUES;
-use konfidence_sdk::application::preflight::{openings, refusals, shortages};
-use konfidence_sdk::application::setup::{CLOUD_KEYS, TEMPLATE, file_of};
 use konfidence_sdk::application::{Config, RenderedStage};
+use konfidence_sdk_application::config::CI_VALUES;
+use konfidence_sdk_application::preflight::{openings, refusals, shortages};
+use konfidence_sdk_application::setup::{CLOUD_KEYS, TEMPLATE, file_of};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::delivery::annotation::HOSTS;

@@ -8,7 +8,7 @@ use k8s_openapi::api::authorization::v1::{
     LocalSubjectAccessReview, ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec,
 };
 use konfidence_sdk::application::RenderedStage;
-use konfidence_sdk::application::setup::{Right, rights_handed_on};
+use konfidence_sdk_application::setup::{Right, rights_handed_on};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};

@@ -5,11 +5,11 @@ mod markdown;
 mod origin;
 
 use clap::Args;
-use konfidence_sdk::application::services::Composition;
-use konfidence_sdk::application::{Artifacts, Config, RenderedStage, shared_hosts, warnings};
 use konfidence_sdk::project::ProjectError;
 use konfidence_sdk::project::operations::{Candidate, PushOutcome, PushRequest, Pushed};
-use konfidence_sdk::promotion::split_vector;
+use konfidence_sdk_application::services::Composition;
+use konfidence_sdk_application::{Artifacts, Config, RenderedStage, shared_hosts, warnings};
+use konfidence_sdk_core::promotion::split_vector;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 

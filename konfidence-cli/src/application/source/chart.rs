@@ -9,10 +9,10 @@ use futures::future::join_all;
 use glob::{MatchOptions, Pattern};
 use konfidence_registry::{HelmError, HelmProgram};
 use konfidence_sdk::application::RenderedStage;
-use konfidence_sdk::application::chart::{Folder, Package, Rendering, values};
-use konfidence_sdk::application::config::{ChartSource, Paths, Stage};
-use konfidence_sdk::application::format::MAX_BYTES;
 use konfidence_sdk::helm::Release;
+use konfidence_sdk_application::chart::{Folder, Package, Rendering, values};
+use konfidence_sdk_application::config::{ChartSource, Paths, Stage};
+use konfidence_sdk_application::format::MAX_BYTES;
 use serde_json::{Map, Value};
 use walkdir::{DirEntry, WalkDir};
 
@@ -66,7 +66,7 @@ fn read_file(path: &Path) -> Result<Vec<u8>, String> {
 /// Reads the files that `.helmignore` leaves.
 fn read_folder(folder: &Path) -> Result<Folder, String> {
     let rules = fs::read(folder.join(".helmignore")).unwrap_or_default();
-    let rules = konfidence_sdk::text::decode_lossy(&rules);
+    let rules = konfidence_sdk_core::text::decode_lossy(&rules);
     let relative =
         |entry: &DirEntry| entry.path().strip_prefix(folder).unwrap_or(entry.path()).to_string_lossy().into_owned();
     let is_left_out = |entry: &DirEntry| {

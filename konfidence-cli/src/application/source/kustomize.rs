@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use konfidence_sdk::application::Object;
-use konfidence_sdk::application::format::MAX_BYTES;
+use konfidence_sdk_application::format::MAX_BYTES;
 
 use super::{below, check_link, too_large};
 pub(crate) use crate::input::overlays::has_kustomization;

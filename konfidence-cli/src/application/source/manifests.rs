@@ -5,9 +5,9 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use konfidence_sdk::application::config::{FILE, Paths, SETUP_FILE, Stage};
-use konfidence_sdk::application::format::MAX_BYTES;
-use konfidence_sdk::application::{Object, RenderedStage, setup};
+use konfidence_sdk_application::config::{FILE, Paths, SETUP_FILE, Stage};
+use konfidence_sdk_application::format::MAX_BYTES;
+use konfidence_sdk_application::{Object, RenderedStage, setup};
 
 use super::{below, check_link, has_kustomization, kustomize, too_large};
 use crate::application::config::ConfigFile;
@@ -115,7 +115,7 @@ fn beginning(path: &Path) -> String {
     if path.is_file() {
         _ = fs::File::open(path).and_then(|file| file.take(BEGINNING).read_to_end(&mut bytes));
     }
-    konfidence_sdk::text::decode_lossy(&bytes).into_owned()
+    konfidence_sdk_core::text::decode_lossy(&bytes).into_owned()
 }
 
 fn is_ours(path: &Path) -> bool {

@@ -9,9 +9,9 @@ use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 
-use konfidence_sdk::application::config::Stage;
-use konfidence_sdk::application::format::MAX_BYTES;
-use konfidence_sdk::application::{RenderedStage, chart::Package, check_stages};
+use konfidence_sdk_application::config::Stage;
+use konfidence_sdk_application::format::MAX_BYTES;
+use konfidence_sdk_application::{RenderedStage, chart::Package, check_stages};
 use walkdir::{DirEntry, WalkDir};
 
 pub(super) use self::chart::{evaluate_options, helm, read_values};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use konfidence_sdk::application::config::Paths;
+use konfidence_sdk_application::config::Paths;
 
 use super::{below, chart, has_kustomization, manifests};
 use crate::application::config::ConfigFile;

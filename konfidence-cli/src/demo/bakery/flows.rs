@@ -8,12 +8,12 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::assembly;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::project::{Project, Request};
 use konfidence_sdk::promotion::{Asked, Promotions};
-use konfidence_sdk::registry::{Access, Artifact, Descriptor, Manifest, media_type, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_assembly as assembly;
+use konfidence_sdk_core::registry::{Access, Artifact, Descriptor, Manifest, media_type, vector};
 use konfidence_types::{
     SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate, annotation, condition, condition_type,
 };

@@ -3,9 +3,9 @@
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::pipeline::{self, User};
-use konfidence_sdk::registry::{Artifact, media_type};
 use konfidence_sdk::store::Key;
+use konfidence_sdk_core::registry::{Artifact, media_type};
+use konfidence_sdk_pipeline::{self as pipeline, User};
 use konfidence_types::pipeline::{Conditions, Order, Preparation, Product, Serving};
 use serde_json::{Value, json};
 

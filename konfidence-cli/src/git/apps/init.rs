@@ -1,8 +1,8 @@
 //! `konfidence init` for the apps of a checkout: the patterns that fit it, and the `konfidence.yaml` for one of them.
 
-use konfidence_sdk::application::config::FILE;
 use konfidence_sdk::git::Remote;
-use konfidence_sdk::git::project::internal::{Layout, Proposal, ProposedStage, Survey};
+use konfidence_sdk_application::config::FILE;
+use konfidence_sdk_git::project::internal::{Layout, Proposal, ProposedStage, Survey};
 
 use crate::failure::Failure;
 use crate::format::{columns, complain, data, say, say_lines};

@@ -7,11 +7,11 @@ pub(crate) mod trial;
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::git::project::internal::{Apps, is_empty_file};
-use konfidence_sdk::git::project::may_read_pods;
-use konfidence_sdk::policy::internal::mistake_in_check;
 use konfidence_sdk::project::Project;
+use konfidence_sdk_application::config::FILE;
+use konfidence_sdk_core::policy::internal::mistake_in_check;
+use konfidence_sdk_git::project::internal::{Apps, is_empty_file};
+use konfidence_sdk_git::project::may_read_pods;
 use konfidence_types::Conditions;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::deployer::DeployerReason::ClusterUnreachable;

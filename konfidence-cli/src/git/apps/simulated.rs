@@ -1,7 +1,7 @@
 //! The Applications that a project gets on `konfidence dev --simulate-git`.
 
 use konfidence_sdk::git::Credentials;
-use konfidence_sdk::git::project::internal::Apps;
+use konfidence_sdk_git::project::internal::Apps;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;

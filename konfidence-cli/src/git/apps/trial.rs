@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use konfidence_sdk::application::config::FILE;
-use konfidence_sdk::git::project::internal::Apps;
 use konfidence_sdk::project::SetupPlan;
 use konfidence_sdk::project::versions::State;
+use konfidence_sdk_application::config::FILE;
+use konfidence_sdk_git::project::internal::Apps;
 use tempfile::TempDir;
 use tokio::time::Instant;
 

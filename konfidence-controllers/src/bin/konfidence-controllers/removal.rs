@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use konfidence_kube::access::{Access, Choice};
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::application::suspend_applications;
 use konfidence_sdk::text::OneLine;
+use konfidence_sdk_application::suspend_applications;
 
 /// Suspends the applications in `namespaces`, or in all. After a failure, Kubernetes runs the Job again.
 pub(crate) async fn suspend(namespaces: &[String]) -> ExitCode {

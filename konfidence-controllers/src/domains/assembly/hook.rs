@@ -15,12 +15,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use http::{StatusCode, header};
 use konfidence_kube::store::{Change, KubeStore};
-use konfidence_sdk::assembly::{self, Assembly, Hint};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Strict};
-use konfidence_sdk::text::decode;
 use konfidence_sdk::types::VectorTemplate;
+use konfidence_sdk_assembly::{self as assembly, Assembly, Hint};
+use konfidence_sdk_core::text::decode;
 use tokio::sync::{Notify, watch};
 use tracing::{error, info, warn};
 

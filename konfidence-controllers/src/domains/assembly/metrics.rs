@@ -4,11 +4,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use konfidence_kube::store::Change;
-use konfidence_sdk::assembly::{Action, Assembly};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::{Observer, Report};
 use konfidence_sdk::store::{Key, Strict};
 use konfidence_sdk::types::{VectorTemplate, VectorTemplateReason as Reason, condition, condition_type};
+use konfidence_sdk_assembly::{Action, Assembly};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::counter::Counter;

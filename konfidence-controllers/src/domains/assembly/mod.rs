@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
-use konfidence_sdk::assembly::{self, Assembly, Settings};
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::store::ObjectStore;
 use konfidence_sdk::types::VectorTemplate;
+use konfidence_sdk_assembly::{self as assembly, Assembly, AssemblySettings};
 
 use self::hook::Hook;
 use self::metrics::AssemblyMetrics;
@@ -38,7 +38,7 @@ struct Flags {
 
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        let mut settings = Settings::default();
+        let mut settings = AssemblySettings::default();
         (settings.by_default, settings.hosts) = (self.assemble_by_default, context.hosts());
         let domain = Assembly::new(context.registry(), context.cryptography(), settings)
             .with_shared_login(context.shared_login());

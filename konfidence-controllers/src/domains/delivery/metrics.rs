@@ -1,13 +1,13 @@
 //! The metrics of delivery (R67): gauges from its caches, counters and a histogram from its steps.
 
 use konfidence_kube::store::Change;
-use konfidence_sdk::delivery::{Action, Delivery, RouteWrite, Unit};
 use konfidence_sdk::kernel::{Failure, Observer, Report};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::condition_type::RETURNED;
 use konfidence_sdk::types::delivery::{ActivationPhase, ActivationReason, ReturnReason, VectorActivation};
 use konfidence_sdk::types::git::{GIT_NOT_READ, UNREADY};
 use konfidence_sdk::types::{ServingReason, condition, condition_type};
+use konfidence_sdk_delivery::{Action, Delivery, RouteWrite, Unit};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::clock::{Clock, parse_duration};
 use konfidence_sdk::delivery::{Delivery, Settings, Unit};
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::store::{Key, Object, ObjectStore};
@@ -14,6 +13,7 @@ use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::cluster::CLUSTER;
 use konfidence_sdk::types::delivery::{DeploymentTarget, StageVersion, StageVersionSpec, VectorActivation};
 use konfidence_sdk::types::{Conditions, GoDuration, condition_type};
+use konfidence_sdk_core::clock::{Clock, parse_duration};
 
 use self::metrics::DeliveryMetrics;
 use super::parts::Explained;

@@ -1,12 +1,12 @@
 //! The metrics of the deployer: a gauge from its cache, and a counter from its steps.
 
 use konfidence_kube::store::Change;
-use konfidence_sdk::deployer::{Action, Deployer, WorkloadKind};
 use konfidence_sdk::kernel::{Observer, Report};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::condition;
 use konfidence_sdk::types::delivery::{VectorDeployment, condition_type};
 use konfidence_sdk::types::deployer::DeployerReason;
+use konfidence_sdk_deployer::{Action, Deployer, WorkloadKind};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

@@ -5,7 +5,7 @@ mod metrics;
 use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
-use konfidence_sdk::deployer::{Deployer, Settings, VectorSource};
+use konfidence_sdk_deployer::{Deployer, Settings, VectorSource};
 
 use self::metrics::DeployerMetrics;
 use super::{Assemble, Context, Entry, Parts};

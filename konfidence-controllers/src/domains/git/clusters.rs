@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::{StreamExt, future};
 use konfidence_sdk::git::{ClusterCache, Clusters};
-use konfidence_sdk::pipeline::ProbeError;
+use konfidence_sdk_pipeline::ProbeError;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client, ResourceExt};

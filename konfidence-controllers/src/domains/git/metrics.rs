@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use konfidence_kube::store::Change;
-use konfidence_sdk::git::project::internal::{OutageCause, Signals, failed_release};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk_git::project::internal::{OutageCause, Signals, failed_release};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

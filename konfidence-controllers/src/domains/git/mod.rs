@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use konfidence_kube::process::Controller;
 use konfidence_registry::GitProgram;
-use konfidence_sdk::clock::parse_duration;
-use konfidence_sdk::git::{AllPullRequests, GitReleases, NewApps, Settings};
 use konfidence_sdk::kernel::{ApiVerb, Permission};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::types::delivery::VectorActivation;
 use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::{Landscape, VectorPromotionConfig};
+use konfidence_sdk_core::clock::parse_duration;
+use konfidence_sdk_git::{AllPullRequests, GitReleases, NewApps, Settings};
 
 use super::deployer::vectors;
 use super::{Assemble, Context, Entry, Parts};

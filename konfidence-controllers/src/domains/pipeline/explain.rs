@@ -4,11 +4,11 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::{Fact, FactState, Reader};
-use konfidence_sdk::pipeline::Pipelines;
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::pipeline::{
     Approval, Cluster, Decision, Environment, Kitchen, Order, Preparation, Product, Registry, Serving,
 };
+use konfidence_sdk_pipeline::Pipelines;
 
 use super::ENTRY;
 use crate::domains::Parts;

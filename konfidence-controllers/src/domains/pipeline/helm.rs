@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use konfidence_registry::{HelmError, HelmProgram};
-use konfidence_sdk::helm::{Helm, MAX_BYTES, Release, confine_schemas};
+use konfidence_sdk_core::helm::{Helm, MAX_BYTES, Release, confine_schemas};
 use tokio::sync::Semaphore;
 
 /// Maximum number of programs that run at a time.

@@ -2,7 +2,6 @@
 
 use konfidence_kube::store::Change;
 use konfidence_sdk::kernel::{Observer, Report};
-use konfidence_sdk::pipeline::{Orders, ServingAction, ServingUnit, Servings, Transition, orders};
 use konfidence_sdk::types::pipeline::condition_type::{
     APPROVED, CHECKS_PASSED, QUEUED, READY, RECORDED, STARVED, UPSTREAM_DEPLOYED, VERIFIED,
 };
@@ -10,6 +9,7 @@ use konfidence_sdk::types::pipeline::{
     AccessReason, ApprovedReason, BackendReason, ChecksReason, Conditions, EvidenceReason, Mode, QueuedReason,
     RecordedReason, Serving, UpstreamReason,
 };
+use konfidence_sdk_pipeline::{Orders, ServingAction, ServingUnit, Servings, Transition, orders};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

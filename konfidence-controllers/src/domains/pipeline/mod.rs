@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
-use konfidence_sdk::pipeline::{Orders, Platform, Ports, Servings, Settings};
+use konfidence_sdk::pipeline::{Orders, PipelineSettings, Platform, Ports, Servings};
 
 use self::helm::TenantHelm;
 use self::metrics::PipelineMetrics;
@@ -25,11 +25,11 @@ pub(super) const ENTRY: Entry =
 struct Flags {
     /// Pipeline: the namespace of the Kitchen, its key and the default Registry
     #[arg(long, env = "KONFIDENCE_PIPELINE_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]
-    #[arg(default_value_t = Settings::default().namespace)]
+    #[arg(default_value_t = PipelineSettings::default().namespace)]
     pipeline_namespace: String,
     /// Pipeline: the namespace of Argo CD, in which the Applications are written
     #[arg(long, env = "KONFIDENCE_ARGOCD_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]
-    #[arg(default_value_t = Settings::default().argocd_namespace)]
+    #[arg(default_value_t = PipelineSettings::default().argocd_namespace)]
     argocd_namespace: String,
     /// Pipeline: the program that renders charts [default: helm in $PATH, else /helm]
     #[arg(long, env = "KONFIDENCE_HELM", value_name = "PATH", value_parser = path)]
@@ -38,14 +38,14 @@ struct Flags {
 
 impl Default for Flags {
     fn default() -> Self {
-        let Settings { namespace, argocd_namespace, .. } = Settings::default();
+        let PipelineSettings { namespace, argocd_namespace, .. } = PipelineSettings::default();
         Self { pipeline_namespace: namespace, argocd_namespace, helm: None }
     }
 }
 
 impl Flags {
-    fn settings(&self) -> Settings {
-        let mut settings = Settings::default();
+    fn settings(&self) -> PipelineSettings {
+        let mut settings = PipelineSettings::default();
         settings.namespace.clone_from(&self.pipeline_namespace);
         settings.argocd_namespace.clone_from(&self.argocd_namespace);
         settings
@@ -54,7 +54,7 @@ impl Flags {
 
 impl super::Flags {
     /// Returns the values of `--pipeline-namespace` and `--argocd-namespace`.
-    pub fn pipeline_settings(&self) -> Settings {
+    pub fn pipeline_settings(&self) -> PipelineSettings {
         self.of::<Flags>().map(Flags::settings).unwrap_or_default()
     }
 }

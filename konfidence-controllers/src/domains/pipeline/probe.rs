@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http::{Request, StatusCode};
 use konfidence_kube::kube::client::Body;
-use konfidence_sdk::pipeline::{ClusterProbe, ProbeError};
+use konfidence_sdk_pipeline::{ClusterProbe, ProbeError};
 
 use crate::domains::kubeconfig::{clients, unreachable};
 

@@ -2,10 +2,10 @@
 
 use konfidence_kube::store::Change;
 use konfidence_sdk::kernel::{Domain, Observer, Report};
-use konfidence_sdk::policy::Action;
 use konfidence_sdk::types::Conditions;
 use konfidence_sdk::types::condition_type::READY;
 use konfidence_sdk::types::policy::{Outcome, PolicyReason, StagePolicy};
+use konfidence_sdk_core::policy::Action;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;

@@ -11,11 +11,11 @@ use konfidence_registry::{HttpOutgoing, NamedServer};
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::policy::{Checks, GateState, Policies, StageName, Verifications, is_marked};
-use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_sdk::store::{Key, Namespace, ObjectRef, ObjectStore};
 use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::{Stage, VectorPromotion, VectorPromotionConfig, label};
+use konfidence_sdk_core::policy::{Checks, GateState, Policies, StageName, Verifications, is_marked};
+use konfidence_sdk_core::promotion::awaits_clearance;
 
 use self::metrics::PolicyMetrics;
 use super::parts::Explained;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use backon::ExponentialBackoff;
 use foldhash::HashMap;
-use konfidence_sdk::kernel::DomainKey;
+use konfidence_sdk_core::kernel::DomainKey;
 use tokio::time::Instant;
 
 use crate::runtime::tuning::Tuning;

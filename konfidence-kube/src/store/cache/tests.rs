@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk::indexes::PROMOTIONS_BY_CONFIG;
 use konfidence_sdk::store::{Key, Listed, Query};
 use konfidence_sdk::types::VectorPromotion;
+use konfidence_sdk_core::indexes::PROMOTIONS_BY_CONFIG;
 use serde_json::{Value, json};
 
 use super::*;

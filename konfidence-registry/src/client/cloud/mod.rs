@@ -13,7 +13,7 @@ use std::time::Duration;
 use std::{env, fmt};
 
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::registry::{Access, Credential, Keyring, RegistryError, SecretError};
+use konfidence_sdk_core::registry::{Access, Credential, Keyring, RegistryError, SecretError};
 use reqwest::Url;
 use serde_json::{Map, json};
 

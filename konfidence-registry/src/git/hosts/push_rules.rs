@@ -1,6 +1,6 @@
 //! GitLab's push rules and GitHub's metadata restrictions, as patterns that a commit has to fit (V121).
 
-use konfidence_sdk::git::project::internal::{PushRule, PushScope, PushSubject};
+use konfidence_sdk_git::project::internal::{PushRule, PushScope, PushSubject};
 use serde_json::Value;
 
 use super::{Host, items, text};

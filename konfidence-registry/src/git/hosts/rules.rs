@@ -1,7 +1,7 @@
 //! The protection of a branch and the permissions of a token, as far as the host tells them (V55).
 
 use konfidence_sdk::git::GitError;
-use konfidence_sdk::git::project::internal::BranchRules;
+use konfidence_sdk_git::project::internal::BranchRules;
 use reqwest::Method;
 use serde_json::Value;
 

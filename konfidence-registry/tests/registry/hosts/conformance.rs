@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use konfidence_registry::GitProgram;
 use konfidence_sdk::git::RequiredChecks::All;
-use konfidence_sdk::git::{
+use konfidence_sdk_git::{
     Commit, GatesStatus, Git, GitError, MergeOutcome, PullRequest, PullRequestState, Remote, check_conformance,
 };
 

@@ -1,8 +1,8 @@
 //! What `doctor` says about a host's rules for addresses, messages and names.
 
 use konfidence_registry::GitProgram;
-use konfidence_sdk::git::project::internal::{HostFinding, HostSetup};
 use konfidence_sdk::git::{Git, Remote};
+use konfidence_sdk_git::project::internal::{HostFinding, HostSetup};
 use serde_json::{Value, json};
 
 use super::double::Double;

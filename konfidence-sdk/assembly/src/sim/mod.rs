@@ -23,7 +23,7 @@ use konfidence_types::{VectorTemplate, annotation};
 use serde_json::{Value, json};
 
 use self::check::{History, NoChecker};
-use crate::{Assembly, Hint, Settings};
+use crate::{Assembly, AssemblySettings, Hint};
 
 /// The host that needs a login. The other is open.
 const PRIVATE: &str = "private.example";
@@ -172,7 +172,8 @@ impl Plug for Templates {
             let request = request.to_string();
             port_request(|| request).map(|fault| fault.map(|pick| Fault::ALL[pick % Fault::ALL.len()])).boxed()
         });
-        let process = Assembly::new(Arc::new(registry), Arc::new(FakeCryptography::default()), Settings::default());
+        let process =
+            Assembly::new(Arc::new(registry), Arc::new(FakeCryptography::default()), AssemblySettings::default());
         self.processes.lock().unwrap().push(process.clone());
         process
     }

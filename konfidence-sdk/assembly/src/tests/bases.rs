@@ -4,7 +4,7 @@ use konfidence_sdk_core::registry::HostPolicy;
 use konfidence_types::annotation::MODE;
 
 use super::world::*;
-use crate::Settings;
+use crate::AssemblySettings;
 
 fn on(base: &str) -> Value {
     json!({"base": {"name": base}, "components": components(&["web:2.0.0"])})
@@ -75,9 +75,9 @@ fn a5_a61_a_base_cannot_bring_another_format_or_host() {
     world.push("far.example/cart:latest", "cart");
     world.template("base", json!({"components": components(&["far.example/cart:latest"])}));
     world.annotate("base", MODE, Some("external"));
-    world.restart(Settings {
+    world.restart(AssemblySettings {
         hosts: HostPolicy::default().with_registries(vec![HOST.parse().unwrap()]),
-        ..Settings::default()
+        ..AssemblySettings::default()
     });
     world.template("dev", on("base"));
     assert!(

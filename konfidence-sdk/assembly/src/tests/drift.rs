@@ -3,7 +3,7 @@
 use konfidence_types::annotation::{ASSEMBLE, ASSEMBLY};
 
 use super::world::*;
-use crate::Settings;
+use crate::AssemblySettings;
 
 #[test]
 fn a12_a19_a89_each_change_gives_one_more_vector() {
@@ -78,7 +78,7 @@ fn a90_a_damaged_vector_is_replaced() {
 #[test]
 fn a40_a_restart_writes_nothing() {
     let mut world = World::published();
-    world.restart(Settings::default());
+    world.restart(AssemblySettings::default());
     world.wait(3600);
     assert!(world.recorded.writes().is_empty() && world.reasons().is_empty());
 }
@@ -88,7 +88,7 @@ fn a109_an_older_answer_does_not_undo_another_process() {
     let mut world = World::published();
     let paused = world.process.take();
     let web = world.push("web:latest", "web 2");
-    world.restart(Settings::default());
+    world.restart(AssemblySettings::default());
     world.run();
     world.process = paused;
     world.wait(1);

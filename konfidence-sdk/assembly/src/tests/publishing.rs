@@ -5,7 +5,7 @@ use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_types::annotation::{ASSEMBLE, ASSEMBLY, MODE};
 
 use super::world::*;
-use crate::Settings;
+use crate::AssemblySettings;
 
 fn is_put(request: &Request) -> bool {
     request.verb == Verb::PutManifest
@@ -46,7 +46,7 @@ fn a100_a101_an_external_template_is_left_alone() {
     assert!(world.recorded.writes().is_empty() && world.recorded.requests().iter().all(|it| it.kind != "Secret"));
     assert!(world.registry.take_requests().is_empty() && world.reasons().is_empty());
 
-    world.restart(Settings { by_default: true, ..Settings::default() });
+    world.restart(AssemblySettings { by_default: true, ..AssemblySettings::default() });
     world.run();
     assert!(world.ready("plain").starts_with("VectorCreated") && world.ready("marked").is_empty());
 }
@@ -133,7 +133,7 @@ fn a25_a28_a_restart_pushes_the_reserved_bytes() {
     world.hang(is_put);
     world.template("dev", json!({}));
     world.wait(5);
-    world.restart(Settings::default());
+    world.restart(AssemblySettings::default());
     world.forget();
     world.release();
     assert_eq!(world.vector("dev"), World::published().vector("dev"));

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::{VectorTemplate, annotation};
 pub(super) use serde_json::{Value, json};
 
-use crate::{Assembly, Settings};
+use crate::{Assembly, AssemblySettings};
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
 use konfidence_sdk_core::internal::fixture;
@@ -67,7 +67,7 @@ impl World {
         let mut world = Self { store, recorded, registry, clock, events, held, process: None };
         world.push("web:latest", "web 1");
         world.push("cart:latest", "cart 1");
-        world.restart(Settings::default());
+        world.restart(AssemblySettings::default());
         world
     }
 
@@ -84,7 +84,7 @@ impl World {
         drop((self.events.take(), self.registry.take_requests(), self.recorded.take()));
     }
 
-    pub(super) fn restart(&mut self, settings: Settings) {
+    pub(super) fn restart(&mut self, settings: AssemblySettings) {
         let held = Arc::clone(&self.held);
         let registry = self.registry.gated(move |request| {
             let mut held = held.lock().unwrap();

@@ -8,7 +8,7 @@ use crate::clock::after;
 ///
 /// ```
 /// use konfidence_sdk::SignedDuration;
-/// use konfidence_sdk::kernel::BackOff;
+/// use konfidence_sdk_core::kernel::BackOff;
 ///
 /// let back_off = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_secs(5));
 /// let seconds = [0, 1, 2, 3, 4, 64, u32::MAX].map(|failures| back_off.delay(failures).as_secs());

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 /// Result of evaluating a gate. Only [`Verdict::Open`] lets a change pass.
 ///
 /// ```
-/// use konfidence_sdk::kernel::gate::Verdict;
+/// use konfidence_sdk_core::kernel::gate::Verdict;
 ///
 /// let noon = "2026-09-01T12:00:00Z".parse().unwrap();
 /// let soak = || Verdict::Wait { reason: "Soaking", message: "soaks until noon".into(), until: Some(noon) };

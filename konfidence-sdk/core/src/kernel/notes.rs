@@ -58,8 +58,8 @@ impl NoteStyle {
 ///
 /// ```
 /// use konfidence_sdk::Timestamp;
-/// use konfidence_sdk::condition::Moves;
-/// use konfidence_sdk::kernel::{NoteStyle, Notes};
+/// use konfidence_sdk_core::condition::Moves;
+/// use konfidence_sdk_core::kernel::{NoteStyle, Notes};
 /// use konfidence_sdk::types::Stage;
 ///
 /// const STYLE: NoteStyle = NoteStyle::new("Bake", Moves::OnReason).one_line(1000);

@@ -16,7 +16,8 @@ const ATTEMPTS: usize = 16;
 /// The outer result of an attempt is that of its reads and its validation; the inner one is that of its write.
 ///
 /// ```
-/// # use konfidence_sdk::{kernel::operate, store::{Key, MemoryStore, ObjectStore, Patch, StoreError, Version}, types::Stage};
+/// # use konfidence_sdk::{store::Key, store::MemoryStore, store::ObjectStore, store::Patch, store::StoreError, store::Version, types::Stage};
+/// # use konfidence_sdk_core::kernel::operate;
 /// async fn clear(store: &MemoryStore, key: &Key<Stage>) -> Result<(), StoreError> {
 ///     operate(|| async {
 ///         let Some(stage) = store.get_live(key).await? else { return Ok(Ok(())) };

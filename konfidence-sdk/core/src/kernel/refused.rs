@@ -25,7 +25,7 @@ const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_hours(2);
 /// keep a `Detail` of its own with each refusal.
 ///
 /// ```
-/// use konfidence_sdk::kernel::RefusedWrites;
+/// use konfidence_sdk_core::kernel::RefusedWrites;
 /// use konfidence_sdk::{SignedDuration, Timestamp};
 ///
 /// let (mut refused, start) = (RefusedWrites::<&str>::default(), Timestamp::UNIX_EPOCH);

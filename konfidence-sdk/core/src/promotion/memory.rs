@@ -130,7 +130,7 @@ impl Memory {
             note =
                 format!("{note}; its vector is {}", foreign(promotion["spec"]["vector"].as_str().unwrap_or_default()));
         }
-        tracing::warn!(target: "konfidence_sdk::promotion::memory", config = %snapshot.key, refused = note, "the API server refuses a write; it is tried again later");
+        tracing::warn!(target: "konfidence_sdk_core::promotion::memory", config = %snapshot.key, refused = note, "the API server refuses a write; it is tried again later");
         let config = snapshot.config.found().map(|config| ObjectRef::of(&**config));
         Some(Event {
             regarding: config.unwrap_or_else(|| report.step.action.subject.clone()),

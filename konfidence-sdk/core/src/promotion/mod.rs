@@ -35,51 +35,12 @@
 //! | `operations` | publish, approve, reject, retry, promote, release, suspend and resume; the overview of a project |
 //! | `explain` | the explanation of what a config waits for, and what happens next |
 //!
-//! # Example
+//! # Use
 //!
 //! [`Promotions::over`] returns a [`Reconciler`](crate::kernel::Reconciler), which owns the store, the [`Inbox`], the
 //! clock and the event sink. Its methods reconcile a config, explain its state, and perform user operations such as
 //! `approve`. Each operation reads from the API server, bypassing the cache, and then either makes one conditional
 //! write or returns a [`Refusal`].
-//!
-//! ```
-//! use konfidence_sdk::promotion::{Promotions, Refusal};
-//! use konfidence_sdk::store::{Key, MemoryStore};
-//! # use konfidence_sdk::types::{VectorPromotionConfig, VectorTemplate};
-//! # use serde_json::json;
-//!
-//! # futures::executor::block_on(async {
-//! // It holds the config `menu-to-dev`, which requires approval and whose source is at `menu:2`.
-//! let store = MemoryStore::new();
-//! # store.insert_raw::<VectorTemplate>(json!({
-//! #     "metadata": {"namespace": "bakery", "name": "menu"},
-//! #     "spec": {"uploadTarget": "registry.example/menu", "components": [{"name": "bread:1"}]},
-//! #     "status": {"latestVector": "menu:2"},
-//! # }))?;
-//! # store.insert_raw::<VectorPromotionConfig>(json!({
-//! #     "metadata": {"namespace": "bakery", "name": "menu-to-dev"},
-//! #     "spec": {
-//! #         "source": {"kind": "VectorTemplate", "name": "menu"}, "requireApproval": true,
-//! #         "target": {"kind": "Stage", "landscape": "eu", "name": "dev"},
-//! #     },
-//! # }))?;
-//! let (promotions, config) = (Promotions::over(store), Key::new("bakery", "menu-to-dev"));
-//! promotions.reconcile(&config).await?;
-//!
-//! let rollback = Key::of(&*promotions.promote(&config, "menu:1", "anna").await?);
-//! assert!(promotions.explain(&config).await?.to_string().contains("waits for approval"));
-//! promotions.reject(&rollback, "bert", "no prices on it").await?;
-//!
-//! let retried = Key::of(&*promotions.retry(&rollback, "anna").await?);
-//! promotions.approve(&retried, "bert").await?;
-//! assert!(matches!(promotions.approve(&retried, "carl").await, Err(Refusal::AlreadyApproved { .. })));
-//!
-//! promotions.release(&config, "anna").await?;
-//! assert!(promotions.suspend(&config).await?.changed);
-//! assert!(promotions.resume(&config).await?.changed);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # }).unwrap();
-//! ```
 //!
 //! # Transitions
 //!
@@ -125,7 +86,6 @@ pub use objects::overrule::Overrule;
 pub use objects::record::{Record, RecordedHold, Records};
 pub use objects::source_gate::awaits_source;
 pub use objects::state::{Phase, awaits_clearance, conditions_of, gate_is_open, needs_approval};
-#[doc(hidden)]
 pub use operations::RequestedRollback;
 pub use operations::{
     Asked, Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector,

@@ -9,7 +9,7 @@ crate::overlay! {
     ///
     /// ```
     /// use konfidence_sdk::kernel::Failure;
-    /// use konfidence_sdk::promotion::{PromotionOverlay, Promotions};
+    /// use konfidence_sdk_core::promotion::{PromotionOverlay, Promotions};
     /// use konfidence_sdk::store::{Key, MemoryStore, MockObjectStore, ObjectRef, StoreError};
     /// use konfidence_sdk::types::VectorPromotionConfig;
     ///

@@ -78,7 +78,7 @@ use async_trait::async_trait;
 ///
 /// ```
 /// use konfidence_sdk::store::{Key, ObjectStore, StoreError};
-/// use konfidence_types::Stage;
+/// use konfidence_sdk::types::Stage;
 ///
 /// async fn vector_of(store: &dyn ObjectStore<Stage>, stage: &Key<Stage>) -> Result<Option<String>, StoreError> {
 ///     Ok(store.get(stage).await?.map(|stage| stage.spec.vector.clone()))

@@ -28,7 +28,7 @@ const MAX_LISTED: usize = 10;
 /// use konfidence_sdk::types::upgrade::{RolloutGroup, UpgradePlan, UpgradePlanSpec};
 ///
 /// let plan = UpgradePlan::new("ovens", UpgradePlanSpec::new("oven", ["/v1(/"], "v2", [RolloutGroup::rest("all")]));
-/// let invalid = konfidence_sdk::upgrade::validate(&plan).unwrap_err();
+/// let invalid = konfidence_sdk_core::upgrade::validate(&plan).unwrap_err();
 /// assert!(invalid.problems[0].starts_with("spec.upgradePath.from[0]: "));
 /// ```
 ///

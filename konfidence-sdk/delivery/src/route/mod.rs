@@ -21,8 +21,7 @@ const PREFIX: &str = "konfidence-stage-";
 /// Returns the name of the HTTPRoute of the Stage `stage`, which is in the same namespace (R25).
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery}; }
-/// assert_eq!(konfidence_sdk::delivery::route_name("dev"), "konfidence-stage-dev");
+/// assert_eq!(konfidence_sdk_delivery::route_name("dev"), "konfidence-stage-dev");
 /// ```
 pub fn route_name(stage: &str) -> String {
     format!("{PREFIX}{stage}")

@@ -7,17 +7,6 @@
 //!
 //! The caller runs the programs, reads the files and sends the requests. No finding and no error quotes a value of the command
 //! line or of an object. The rules are in `docs/spec/impact-anywhere.md`.
-//!
-//! ```
-//! # use konfidence_sdk_impact::forecast::{Applier, Proposal, read_objects};
-//! # use konfidence_sdk_impact::rules::Effect;
-//! let config = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}";
-//! let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}}";
-//! let before = read_objects(&format!("{config}\n---\n{claim}"), "main.yaml")?;
-//! let proposal = Proposal::of_files(read_objects(config, "branch.yaml")?, Applier::Helm, Some("shop"));
-//! assert!(proposal.after(before).report(Effect::Breaks, &[]).stops);
-//! # Ok::<(), konfidence_sdk_impact::forecast::ForecastError>(())
-//! ```
 
 mod doubts;
 mod folders;

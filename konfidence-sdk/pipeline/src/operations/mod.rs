@@ -80,8 +80,9 @@ pub struct Promoted {
 /// Requests a Preparation of a `Manual` stage, by default its newest Ready one. It is deployed once its gates are open.
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline, jiff::Timestamp}; }
-/// # use konfidence_sdk::{Timestamp, pipeline::{Refusal, User, promote}, store::{Key, MemoryStore}};
+/// # use jiff::Timestamp;
+/// # use konfidence_sdk_core::store::{Key, MemoryStore};
+/// # use konfidence_sdk_pipeline::{Refusal, User, promote};
 /// # futures::executor::block_on(async {
 /// let (store, ada) = (MemoryStore::new(), User::new("ada", ["head-bakers"]));
 /// let promoted = promote(&store, &Key::new("bakery", "till-eu"), None, &ada, Timestamp::UNIX_EPOCH, &|_| true).await;

@@ -15,7 +15,7 @@ use crate::access::Read;
 use crate::attempt::STYLE;
 use crate::backend::{self, Barred, is_stalled};
 use crate::gates::calendar;
-use crate::{Settings, indexes};
+use crate::{PipelineSettings, indexes};
 
 pub(super) struct Loaded {
     environment: Arc<Environment>,
@@ -24,7 +24,11 @@ pub(super) struct Loaded {
     calendar: Calendar,
 }
 
-pub(super) async fn load(settings: &Settings, read: &Read<'_>, key: &Key<Environment>) -> Result<Subject, StoreError> {
+pub(super) async fn load(
+    settings: &PipelineSettings,
+    read: &Read<'_>,
+    key: &Key<Environment>,
+) -> Result<Subject, StoreError> {
     let Some(environment) = read.get(key).await?.present().cloned() else { return Ok(Subject::Gone) };
     let clusters = read.list(&Query::<Cluster>::within(key.namespace())).await?.items;
     let project = read.optional().get(&backend::project_of(&environment, settings)).await?;

@@ -19,7 +19,7 @@ use crate::access::{Denied, Read};
 use crate::gates::candidate::candidate;
 use crate::gates::{Stage, calendar};
 use crate::records::Place;
-use crate::{Settings, backend, indexes};
+use crate::{PipelineSettings, backend, indexes};
 
 /// A read that a decision of [`Servings`] needs before it writes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +48,7 @@ pub(super) enum Scope {
 /// What a decision of [`Servings`] reads.
 #[derive(Debug)]
 pub struct ServingSnapshot {
-    pub(super) settings: Settings,
+    pub(super) settings: PipelineSettings,
     pub(super) objects: Objects,
     /// The latest live reads, and the time from before them.
     pub(super) live: Option<(Scope, Timestamp)>,
@@ -138,7 +138,7 @@ pub(super) async fn complete(
     Ok(())
 }
 
-async fn objects(read: &Read<'_>, settings: &Settings, unit: &ServingUnit) -> Result<Objects, StoreError> {
+async fn objects(read: &Read<'_>, settings: &PipelineSettings, unit: &ServingUnit) -> Result<Objects, StoreError> {
     match unit {
         ServingUnit::Serving(key) => stage(read, settings, key).await,
         ServingUnit::Votes(key) => votes(read, key).await,
@@ -159,7 +159,7 @@ async fn votes(read: &Read<'_>, key: &Key<Preparation>) -> Result<Objects, Store
     })
 }
 
-async fn stage(read: &Read<'_>, settings: &Settings, key: &Key<Serving>) -> Result<Objects, StoreError> {
+async fn stage(read: &Read<'_>, settings: &PipelineSettings, key: &Key<Serving>) -> Result<Objects, StoreError> {
     let (namespace, mut objects) = (key.namespace(), Objects::default());
     objects.serving = match found(read, key).await {
         Err(StoreError::Unreadable(it)) if is_out_of_scope(&it) => {
@@ -199,7 +199,7 @@ async fn stage(read: &Read<'_>, settings: &Settings, key: &Key<Serving>) -> Resu
 /// Reads what the gates of `candidate` need.
 async fn gates(
     read: &Read<'_>,
-    settings: &Settings,
+    settings: &PipelineSettings,
     order: &Order,
     candidate: &Preparation,
     objects: &mut Objects,
@@ -231,7 +231,12 @@ async fn place(read: &Read<'_>, order: &Order) -> Result<Site, StoreError> {
     Ok(Site { environment, clusters, applications: BTreeMap::new() })
 }
 
-async fn site(read: &Read<'_>, settings: &Settings, key: &Key<Serving>, order: &Order) -> Result<Site, StoreError> {
+async fn site(
+    read: &Read<'_>,
+    settings: &PipelineSettings,
+    key: &Key<Serving>,
+    order: &Order,
+) -> Result<Site, StoreError> {
     let mut site = place(read, order).await?;
     for cluster in site.selected().unwrap_or_default() {
         let name = application_name(key.namespace(), key.name(), &cluster.name_any());
@@ -242,7 +247,7 @@ async fn site(read: &Read<'_>, settings: &Settings, key: &Key<Serving>, order: &
     Ok(site)
 }
 
-async fn project(read: &Read<'_>, settings: &Settings, site: &Site) -> Result<Seen<AppProject>, StoreError> {
+async fn project(read: &Read<'_>, settings: &PipelineSettings, site: &Site) -> Result<Seen<AppProject>, StoreError> {
     match &site.environment {
         Some(environment) => read.optional().get(&backend::project_of(environment, settings)).await,
         None => Ok(Seen::Absent),

@@ -21,8 +21,7 @@ use crate::records::Subject;
 /// Returns the name of the Application that deploys an Order to a Cluster (K78).
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline}; }
-/// let name = konfidence_sdk::pipeline::application_name("bakery", "till-eu", "in-cluster");
+/// let name = konfidence_sdk_pipeline::application_name("bakery", "till-eu", "in-cluster");
 /// assert_eq!(name, "kokumi-bakery-till-eu-d2e8c465");
 /// ```
 pub fn application_name(namespace: &str, order: &str, cluster: &str) -> String {

@@ -15,7 +15,7 @@ use konfidence_sdk_sim::{Cluster, port_request};
 use konfidence_types::pipeline::{Kitchen, Registry};
 use serde_json::{Value, json};
 
-use crate::{DEFAULT_REGISTRY, KITCHEN, Ports, SIGNING_SECRET, Settings};
+use crate::{DEFAULT_REGISTRY, KITCHEN, PipelineSettings, Ports, SIGNING_SECRET};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Platform {
@@ -56,7 +56,7 @@ impl Platform {
                 port_request(|| request.to_string()).await.map(|pick| Fault::ALL[pick % Fault::ALL.len()])
             })
         });
-        Ports::new(Settings::default(), Arc::new(registry), Arc::new(FakeCryptography::default()))
+        Ports::new(PipelineSettings::default(), Arc::new(registry), Arc::new(FakeCryptography::default()))
     }
 
     /// Stores and signs an artifact of `order`, and returns its reference and the digest of the signature.

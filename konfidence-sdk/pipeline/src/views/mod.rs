@@ -28,11 +28,11 @@ domain_store! {
 /// The objects of the pipelines in one namespace.
 ///
 /// ```
-/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline, konfidence_types as types, serde_json::json}; }
-/// use konfidence_sdk::kernel::Reader;
-/// use konfidence_sdk::pipeline::Pipelines;
-/// use konfidence_sdk::types::pipeline::{Order, Product};
-/// use konfidence_sdk::{json, store::MemoryStore};
+/// use konfidence_sdk_core::kernel::Reader;
+/// use konfidence_sdk_pipeline::Pipelines;
+/// use konfidence_types::pipeline::{Order, Product};
+/// use konfidence_sdk_core::store::MemoryStore;
+/// use serde_json::json;
 ///
 /// # futures::executor::block_on(async {
 /// let store = MemoryStore::new();

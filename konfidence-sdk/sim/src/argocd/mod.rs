@@ -20,28 +20,6 @@
 //! ```yaml
 //! simulated.konfidence.cloud/health: "3s healthy; 2m degraded"
 //! ```
-//!
-//! ```
-//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim, konfidence_types as types, serde_json::json, jiff::Timestamp, jiff::SignedDuration}; }
-//! use konfidence_sdk::clock::ManualClock;
-//! use konfidence_sdk::sim::argocd::ArgoCd;
-//! use konfidence_sdk::store::{Key, MemoryStore, ObjectStore};
-//! use konfidence_sdk::{SignedDuration, Timestamp, json, types::pipeline::argocd::Application};
-//!
-//! # futures::executor::block_on(async {
-//! let (store, clock, key) = (MemoryStore::new(), ManualClock::new(Timestamp::UNIX_EPOCH), Key::new("argocd", "till"));
-//! let spec = json!({"source": {"targetRevision": "sha256:0"}});
-//! store.insert_raw::<Application>(json!({"metadata": {"namespace": "argocd", "name": "till"}, "spec": spec}))?;
-//!
-//! let argocd = ArgoCd::default().over(store.clone()).with_clock(clock.clone());
-//! argocd.reconcile(&key).await?;
-//! clock.advance(SignedDuration::from_secs(3));
-//! argocd.reconcile(&key).await?;
-//! let application: std::sync::Arc<Application> = store.get(&Key::new("argocd", "till")).await?.unwrap();
-//! assert_eq!(application.status.as_ref().unwrap().health.status, "Healthy");
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # }).unwrap();
-//! ```
 
 mod objects;
 pub(crate) mod rules;

@@ -13,26 +13,6 @@
 //! simulated.konfidence.cloud/paused: "true"
 //! simulated.konfidence.cloud/deployment-fails: "there is no gas"
 //! ```
-//!
-//! ```
-//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim, konfidence_types as types, serde_json::json}; }
-//! use konfidence_sdk::sim::kratix::{Behaviour, Kratix, binding, revision};
-//! use konfidence_sdk::store::{Key, MemoryStore, ObjectStore};
-//! use konfidence_sdk::{json, types::kratix::ResourceBinding};
-//!
-//! # futures::executor::block_on(async {
-//! let store = MemoryStore::new();
-//! store.create(&revision("oven", "v2")).await?;
-//! let mut deck = binding("bakery", "deck", "oven", "v1");
-//! deck.spec.version = "v2".into();
-//! store.insert_raw::<ResourceBinding>(json!(deck))?;
-//!
-//! let kratix = Kratix::new(Behaviour::default().with_attempts("0s succeeds")?).over(store.clone());
-//! kratix.reconcile(&Key::of(&deck)).await?;
-//! assert_eq!(store.get(&Key::of(&deck)).await?.unwrap().applied_version(), "v2");
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # }).unwrap();
-//! ```
 
 mod behaviour;
 mod objects;

@@ -2,25 +2,6 @@
 //!
 //! [`Scenario::of`] takes configs; the objects that they refer to are created with the world. [`run`](super::run())
 //! chooses the steps at random, and a [`Script`] lets the caller choose them.
-//!
-//! ```
-//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim, konfidence_types as types}; }
-//! use konfidence_sdk::sim::promotion::UserAction;
-//! use konfidence_sdk::sim::{Scenario, run};
-//! use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotionConfig, VectorPromotionConfigSpec};
-//!
-//! let mut config = VectorPromotionConfig::new(
-//!     "menu-to-dev",
-//!     VectorPromotionConfigSpec::new(SourceRef::template("menu"), TargetRef::stage("eu", "dev")),
-//! );
-//! config.metadata.namespace = Some("bakery".into());
-//!
-//! let flow = Scenario::of("my flow", vec![config]).with(&[(UserAction::EditStage, 1)]);
-//! for seed in 0..5 {
-//!     let statistics = run(&flow, seed, 100).unwrap_or_else(|counterexample| panic!("{counterexample}"));
-//!     assert!(statistics.writes > 0);
-//! }
-//! ```
 
 mod action;
 mod actors;

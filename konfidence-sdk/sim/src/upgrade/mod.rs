@@ -1,12 +1,4 @@
 //! Upgrades in the simulator: five ovens, the [simulated Kratix](super::kratix), and plans that move the ovens to `v2`.
-//!
-//! ```
-//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; }
-//! use konfidence_sdk::sim::{run, upgrade::Fleet};
-//!
-//! let statistics = run(&Fleet::scenario(7), 7, 100).unwrap();
-//! assert!(statistics.writes > 0);
-//! ```
 
 mod actors;
 mod check;

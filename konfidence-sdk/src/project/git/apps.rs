@@ -8,13 +8,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::stages::recorded_namespace;
+use konfidence_sdk_git::project::internal::{AUTO_JOIN, Changes, Expansion, GIT_SETUP, flow_of, recorded};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, annotation};
 use kube::ResourceExt;
 use serde_json::Value;
 
 use super::{Patience, SetupHost, edit};
-use crate::git::project::internal::{AUTO_JOIN, Changes, Expansion, GIT_SETUP, flow_of, recorded};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};

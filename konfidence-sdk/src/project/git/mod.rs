@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_sdk_core::internal::stages::is_of_app;
+use konfidence_sdk_git::project::{Choices, TEMPLATE};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_TYPE;
 use konfidence_types::{Stage, VectorTemplate, condition};
@@ -23,7 +24,6 @@ pub use self::teardown::{TeardownHost, TeardownPlan};
 use super::entry::Entry;
 use super::pushes::PushesError;
 use super::{Project, ProjectError, ReleaseStore, existing};
-use crate::git::project::{Choices, TEMPLATE};
 use crate::store::{Key, Object, ObjectStore, Patch, Precondition, Query, StoreError};
 
 /// Time between two looks at what a controller has to write, and the number of looks, which is a minute's.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_core::internal::stages::is_of_app;
+use konfidence_sdk_git::project::Project as ProjectFile;
 use konfidence_types::VectorPromotionConfig;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GitFlow, GitTarget};
 use kube::ResourceExt;
 
-use crate::git::project::Project as ProjectFile;
 use crate::project::{Place, Project, ProjectError, ReleaseStore};
 use crate::store::Query;
 

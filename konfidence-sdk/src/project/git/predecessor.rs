@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_git::project::internal::{OtherPullRequest, commit_of_konfidence, other_pull_requests};
 use konfidence_types::Stage;
 use konfidence_types::git::GitTarget;
 
 use crate::git::Git;
-use crate::git::project::internal::{OtherPullRequest, commit_of_konfidence, other_pull_requests};
 use crate::project::{Project, ProjectError, ReleaseStore};
 use crate::store::Query;
 

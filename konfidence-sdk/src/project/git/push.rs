@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use konfidence_sdk_core::internal::marks::is_active;
 use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::registry::{Reference, RegistryExt, vector};
+use konfidence_sdk_git::project::{Choices, TEMPLATE, Versions, named, versions_in_content, versions_in_name};
 use konfidence_types::{SourceRef, VectorPromotionConfig, VectorTemplate};
 
 use super::{Patience, assembled, not_assembled};
-use crate::git::project::{Choices, TEMPLATE, Versions, named, versions_in_content, versions_in_name};
 use crate::project::entry::Entry;
 use crate::project::operations::{Notice, PushHost, PushOutcome, PushReport, PushRequest};
 use crate::project::pushes::PushesError;
-use crate::registry::{Reference, RegistryExt, vector};
 use crate::store::Query;
 
 /// The version of each component that a push names, with its digest if it is an image.

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use konfidence_sdk_git::project::{Project as File, TEMPLATE, Versions, flow_to, vector_of};
 use konfidence_types::policy::Author;
 use konfidence_types::{Stage, StageSpec, VectorPromotionConfig, VectorTemplate, condition};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::{Patience, assembled, not_assembled};
-use crate::git::project::{Project as File, TEMPLATE, Versions, flow_to, vector_of};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::releases::Releases;
@@ -18,8 +18,7 @@ use crate::store::Key;
 /// The label of a flow that is not held yet, and needs an approval until it is. A second run goes on from there.
 const UNFINISHED: &str = "konfidence.cloud/setting-up";
 
-/// The cluster access and the timer that the calling program must provide to [`Project::set_up`] and
-/// [`Project::set_up_git`].
+/// The cluster access and the timer that the calling program must provide to [`Project::set_up`].
 ///
 /// Implementations wrap their own errors in [`PushesError::Host`].
 #[allow(async_fn_in_trait, reason = "the entry is generic, so its future is `Send` if those of the host are")]
@@ -57,7 +56,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// [`ProjectError::Push`] if a controller does not respond within a minute. Call the method again to finish the
     /// setup.
-    pub async fn set_up_git(
+    pub(super) async fn set_up_git(
         &self,
         file: &File,
         versions: &[Versions],

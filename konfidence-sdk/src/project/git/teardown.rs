@@ -5,6 +5,10 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_git::project::TEMPLATE;
+use konfidence_sdk_git::project::internal::{
+    AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, open_pull_request, refresh_role,
+};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_ACCESS;
 use konfidence_types::policy::StagePolicy;
@@ -13,10 +17,6 @@ use kube::ResourceExt;
 
 use super::{SetupHost, edit};
 use crate::git::Git;
-use crate::git::project::TEMPLATE;
-use crate::git::project::internal::{
-    AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, open_pull_request, refresh_role,
-};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};

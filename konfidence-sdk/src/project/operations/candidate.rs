@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
+use konfidence_sdk_application::format::split_image;
+use konfidence_sdk_application::services::{Base, Composition, hotfix_version};
+use konfidence_sdk_application::{Config, Pinned, RenderedStage, Unpinned, parse_image, resolve_image};
 use kube::ResourceExt;
 
 use super::{Candidate, Notice, PushHost, PushRequest};
-use crate::application::format::split_image;
-use crate::application::services::{Base, Composition, hotfix_version};
-use crate::application::{Config, Pinned, RenderedStage, Unpinned, parse_image, resolve_image};
 use crate::project::pushes::{Pushes, PushesError, Snapshot};
 use crate::registry::{Digest, Logins, Reference, Registry, RegistryError};
 

@@ -1,12 +1,12 @@
 //! The course of a hotfix: a vector for one stage, composed from what that stage serves (D237, D238).
 
+use konfidence_sdk_core::policy;
 use konfidence_types::{Stage, VectorPromotion};
 use kube::core::ApiResource;
 
 use super::candidate::Course;
 use super::{Candidate, PushHost, PushOutcome, PushRequest, Pushed};
 use crate::application::RenderedStage;
-use crate::policy;
 use crate::project::pushes::{Pushes, PushesError, Snapshot};
 use crate::store::{Key, StoreError};
 

@@ -5,6 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use konfidence_sdk_application::services::{Move, Turn};
 use konfidence_sdk_core::condition::{to_the_second, with};
 use konfidence_sdk_core::internal::marks::incidents::{RERUN_REQUESTED, hook_failure};
 use konfidence_types::delivery::condition_type::HOOK_FAILED;
@@ -15,7 +16,6 @@ use kube::core::ApiResource;
 use super::candidate::Course;
 use super::{PushHost, PushRequest};
 use crate::application::RenderedStage;
-use crate::application::services::{Move, Turn};
 use crate::kernel::Classified;
 use crate::project::pushes::{Follower, PushesError, Snapshot, Standing};
 use crate::store::{Key, Patch, StoreError};

@@ -1,6 +1,8 @@
 //! One vector on its way through the stages, until it fails or needs a person (D13, D109).
 
+use konfidence_sdk_application::services::Origins;
 use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_delivery::remote::where_to_look;
 use konfidence_types::cluster::ClusterReason::{
     self, ClusterChanged, HubDiffers, NamespaceNotAllowed, Removed, UnknownCluster, VersionSkew,
 };
@@ -15,8 +17,6 @@ use konfidence_types::{Conditions, Stage, StageReason, VectorTemplate};
 use super::Pushes;
 use super::wording::with_project;
 use crate::application::RenderedStage;
-use crate::application::services::Origins;
-use crate::delivery::remote::where_to_look;
 use crate::kernel::Remedy;
 use crate::policy::{GateKind, GateState, StageName};
 use crate::promotion::{Chain, PromotionOverview, StageOverview};

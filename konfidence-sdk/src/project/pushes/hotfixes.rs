@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
+use konfidence_sdk_application::config::is_template_of_pushes;
+use konfidence_sdk_application::services::{Origins, hotfix_version};
 use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
+use konfidence_sdk_core::policy::{self, StageName};
+use konfidence_sdk_core::promotion::{Asked, Phase, split_vector};
 use konfidence_sdk_core::release::eligibility::consent::version_of;
 use konfidence_types::pushes::Origin;
 use konfidence_types::{SourceKind, Stage, VectorPromotion, VectorTemplate};
@@ -10,12 +14,8 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::{Pushes, PushesError};
-use crate::application::config::is_template_of_pushes;
-use crate::application::services::{Origins, hotfix_version};
-use crate::policy::{self, StageName};
 use crate::project::ProjectError;
 use crate::project::guards::Risk;
-use crate::promotion::{Asked, Phase, split_vector};
 use crate::store::{Key, Query, StoreError, Strict};
 
 impl Pushes<'_> {

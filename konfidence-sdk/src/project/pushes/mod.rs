@@ -12,7 +12,11 @@ mod wording;
 
 use std::sync::Arc;
 
+use konfidence_sdk_application::services::Origins;
+use konfidence_sdk_application::setup::TEMPLATE;
 use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
+use konfidence_sdk_core::policy::{self, Policies, StageName};
+use konfidence_sdk_core::promotion::{self, Promotions, requires_approval};
 use konfidence_types::condition_type::READY;
 use konfidence_types::policy::StagePolicy;
 use konfidence_types::pushes::Origin;
@@ -24,13 +28,9 @@ pub use self::secrets::SecretChange;
 #[doc(hidden)]
 pub use self::wording::Wording;
 use super::ReleaseStore;
-use crate::application::services::Origins;
-use crate::application::setup::TEMPLATE;
 use crate::application::{ApplicationError, PushError, RenderedStage};
 use crate::clock::Clock;
 use crate::kernel::{Classified, Reconciler, RefusalClass, domain_store};
-use crate::policy::{self, Policies, StageName};
-use crate::promotion::{self, Promotions, requires_approval};
 use crate::store::{Key, Query, StoreError, Strict};
 
 domain_store! {

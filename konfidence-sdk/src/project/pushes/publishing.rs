@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use konfidence_sdk_application::services::{Move, Origins, Turn, has_ended};
 use konfidence_types::pushes::{MAX_ORIGINS, Origin};
 use konfidence_types::{SourceRef, Stage, VectorPromotion, VectorTemplate, VectorTemplateStatus, extension};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::{Pushes, PushesError, active_vector};
-use crate::application::services::{Move, Origins, Turn, has_ended};
 use crate::policy::StageName;
 use crate::store::{Key, Patch, Query, StoreError, Strict, Version};
 

@@ -4,11 +4,11 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::naming::fnv;
 use konfidence_types::policy::{Author, GateRecord, GateRecordSpec, RecordType};
 use kube::ResourceExt;
 
 use super::{Pushes, PushesError};
-use crate::naming::fnv;
 use crate::store::{Query, StoreError};
 
 /// The attempt of such a record. The report for a gate has none, and that for a check has a uid.

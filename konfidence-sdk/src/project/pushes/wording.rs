@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::versions::in_words;
+use konfidence_sdk_core::promotion::split_vector;
 use konfidence_types::Stage;
 use konfidence_types::pushes::Origin;
 
 use crate::kernel::Fact;
 pub(super) use crate::project::commands::with_project;
-use crate::promotion::split_vector;
 
 /// Maximum number of characters that are shown of a commit's subject.
 const MAX_SUBJECT: usize = 50;

@@ -36,7 +36,7 @@ pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &S
             || reported(source, STALLED).is_some()
             || Ledger::of(source).entry(vector).is_some_and(|entry| entry.failing.is_some())
     };
-    let is_by_hand = crate::promotion::Overrule::of(promotion).is_some();
+    let is_by_hand = konfidence_sdk_core::promotion::Overrule::of(promotion).is_some();
     undoes_hotfix
         || source.is_some_and(|source| {
             !is_by_hand && (has_withdrawn(source, vector) || (awaits_source(promotion) && has_failed(source)))

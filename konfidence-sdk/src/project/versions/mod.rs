@@ -31,6 +31,8 @@ pub use konfidence_sdk_core::internal::marks::configuration::KeyChange;
 use konfidence_sdk_core::internal::marks::holds::promoted_by;
 pub use konfidence_sdk_core::internal::marks::ledger::Commit;
 pub use konfidence_sdk_core::internal::versions::{Change, Versions};
+use konfidence_sdk_core::promotion::{Overview, Phase};
+use konfidence_sdk_git::project::internal::{LandscapeStage, review};
 use konfidence_types::{Stage, VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
 
@@ -43,11 +45,9 @@ pub use self::table::{Row, VersionTable};
 pub use self::whole_stage::{AppApproval, StageApproval};
 use super::entry::Entry;
 use super::{Place, Project, ProjectError, ReleaseStore};
-pub use crate::git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
-use crate::git::project::internal::{LandscapeStage, review};
 use crate::policy::StageGates;
-use crate::promotion::{Overview, Phase};
 use crate::store::{Key, Query, StoreError};
+pub use konfidence_sdk_git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
 
 /// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
 #[doc(hidden)]

@@ -6,6 +6,7 @@ use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::Abort;
 use konfidence_sdk_core::internal::marks::apps::InGit;
 use konfidence_sdk_core::internal::versions::in_words;
+use konfidence_sdk_git::project::internal::{APPS_JOINED, describe_grant_expiry, flow_of};
 use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, RETURNED};
 use konfidence_types::git::UNREADY;
@@ -15,7 +16,6 @@ use serde::Serialize;
 
 use super::LandscapeStage;
 use super::cells::{self, State, reported};
-use crate::git::project::internal::{APPS_JOINED, describe_grant_expiry, flow_of};
 use crate::kernel::{Fact, Remedy};
 use crate::policy::{GateKind, StageGates};
 use crate::project::commands::with_project;
@@ -104,7 +104,7 @@ pub(super) fn of_grants(stages: &[LandscapeStage]) -> Vec<Note> {
 pub fn summary(project: &str, landscape_stage: &LandscapeStage) -> Note {
     let (state, apps) = affected(landscape_stage);
     let mut texts = of_conditions(landscape_stage, state);
-    texts.extend(crate::policy::failed_watch(&landscape_stage.stage, &landscape_stage.stage.spec.vector));
+    texts.extend(konfidence_sdk_core::policy::failed_watch(&landscape_stage.stage, &landscape_stage.stage.spec.vector));
     Note::new(project, landscape_stage, &apps, state, &texts.join("; "))
 }
 

@@ -6,6 +6,7 @@ use konfidence_sdk_core::internal::marks::holds::promoted_by;
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
 use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git};
 use konfidence_sdk_core::internal::marks::{Abort, Marked, REQUESTED_BY, is_rolled_back};
+use konfidence_sdk_core::promotion::Phase;
 use konfidence_types::deployer::DeployerReason::WaitingForMerge;
 use konfidence_types::git::COMMIT;
 use konfidence_types::{Stage, VectorPromotion};
@@ -13,7 +14,6 @@ use kube::ResourceExt;
 
 use super::cells::{State, reported};
 use crate::policy::{GateKind, GateState, StageGates};
-use crate::promotion::Phase;
 use crate::store::Key;
 
 /// How long the status names a rollback that has ended without effect.

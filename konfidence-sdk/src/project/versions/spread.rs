@@ -8,12 +8,12 @@ use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
 use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
 use konfidence_sdk_core::internal::named::is_same_version;
 use konfidence_sdk_core::internal::versions::{committed_changes, tag};
+use konfidence_sdk_core::promotion::{Overrule, Phase};
 use konfidence_types::{VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 
 use super::{LandscapeStage, Versions, unless_forbidden};
 use crate::project::entry::Entry;
-use crate::promotion::{Overrule, Phase};
 use crate::store::{Query, StoreError};
 
 /// A Stage of the same app, with the Landscape that it follows and the promotions that wait for it.

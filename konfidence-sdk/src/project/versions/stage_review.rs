@@ -6,6 +6,7 @@ use std::sync::Arc;
 use konfidence_sdk_core::internal::marks::apps::ADOPTED;
 use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
 use konfidence_sdk_core::internal::marks::{Marked, is_rolled_back};
+use konfidence_sdk_core::promotion::{Phase, conditions_of, gate_is_open, needs_approval};
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 use serde::Serialize;
@@ -15,7 +16,6 @@ use super::listing::Listing;
 use super::{LandscapeStage, Note, Review, code, review};
 use crate::project::entry::Entry;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::promotion::{Phase, conditions_of, gate_is_open, needs_approval};
 use crate::store::{Key, Query};
 
 /// The reviews of all apps that wait for an approval in one stage.

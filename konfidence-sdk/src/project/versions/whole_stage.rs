@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
+use konfidence_sdk_core::promotion::Phase;
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
@@ -10,7 +11,6 @@ use super::{Review, StageReview, code};
 use crate::project::entry::Entry;
 use crate::project::releases::Releases;
 use crate::project::{Endorsed, Place, Project, ProjectError, ReleaseStore, Request};
-use crate::promotion::Phase;
 use crate::store::Key;
 
 /// Maximum number of apps whose requests run at once.

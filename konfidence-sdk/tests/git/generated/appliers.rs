@@ -2,7 +2,7 @@
 
 use futures::executor::block_on;
 use konfidence_sdk::git::Git;
-use konfidence_sdk::git::kinds::{Application, HelmRelease, Kustomization};
+use konfidence_sdk_git::kinds::{Application, HelmRelease, Kustomization};
 use serde_json::{Value, json};
 
 use super::workloads::{DEPLOYMENTS, Tags, Workloads, fault, image};

@@ -1,7 +1,7 @@
 //! Single stories whose messages and times the generated histories do not look at.
 
-use konfidence_sdk::git::project::internal::{OutageCause, Signals};
 use konfidence_sdk::types::Stage;
+use konfidence_sdk_git::project::internal::{OutageCause, Signals};
 use serde_json::json;
 
 use super::appliers::Tool::{self, ArgoCd, Kustomization, Values, ValuesFrom};

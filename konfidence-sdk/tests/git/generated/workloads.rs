@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use futures::executor::block_on;
 use jiff::Timestamp;
-use konfidence_sdk::git::kinds::{CronJob, Deployment, Pod};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk_git::kinds::{CronJob, Deployment, Pod};
 use serde_json::{Value, json};
 
 use crate::world::World;

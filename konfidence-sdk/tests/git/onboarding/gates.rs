@@ -1,8 +1,8 @@
 //! The gates in `konfidence.yaml`.
 
-use konfidence_sdk::git::project::internal::Apps;
 use konfidence_sdk::project::SetupHost;
 use konfidence_sdk::types::policy::StagePolicy;
+use konfidence_sdk_git::project::internal::Apps;
 use serde_json::{Value, json};
 
 use super::has;

@@ -1,12 +1,12 @@
 //! What becomes of a project's pull requests after a restore and after a rebuild, and what an operator's monitoring sees.
 
 use konfidence_sdk::git::Git;
-use konfidence_sdk::git::project::internal::Signals;
 use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk_git::project::internal::Signals;
 use serde_json::Value;
 
 use super::has;

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::store::MemoryStore;
-use konfidence_sdk::store::engine::{self, Collection, Engine, Options};
+use konfidence_sdk_core::store::engine::{self, Collection, Engine, Options};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

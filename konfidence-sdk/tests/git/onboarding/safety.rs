@@ -457,7 +457,7 @@ fn v62_every_looser_default_needs_its_own_confirmation() {
 fn v104_credentials_go_only_over_https() {
     let parse = |url: &str| {
         let text = file("").replace(&format!("'{}'", crate::host::URL), url);
-        konfidence_sdk::git::project::internal::Apps::parse(&text).unwrap().map(drop)
+        konfidence_sdk_git::project::internal::Apps::parse(&text).unwrap().map(drop)
     };
     for url in ["http://git.example/a", "http://localhost.example/a", "http://127.0.0.1.example/a", "http://git.svc/a"]
     {

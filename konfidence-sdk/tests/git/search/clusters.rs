@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use konfidence_sdk::git::{ClusterCache, Clusters, kinds};
 use konfidence_sdk::store::engine::Scope;
 use konfidence_sdk::store::{MemoryStore, Precondition};
+use konfidence_sdk_git::{ClusterCache, Clusters, kinds};
 use serde_json::{Value, json};
 
 use super::facts::{Cluster, Facts, Outcome};

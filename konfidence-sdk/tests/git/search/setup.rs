@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use k8s_openapi::ByteString;
 use konfidence_sdk::git::Credentials;
-use konfidence_sdk::git::project::internal::Apps;
 use konfidence_sdk::project::SetupHost;
 use konfidence_sdk::project::pushes::PushesError;
 use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::policy::Author;
+use konfidence_sdk_git::project::internal::Apps;
 use serde_json::{Value, json};
 
 use super::facts::{Images, Settings};
@@ -167,7 +167,7 @@ impl Running<'_> {
         common.extend(expansion.common_objects(
             &changes,
             true,
-            &konfidence_sdk::git::project::internal::SetupRecord::default(),
+            &konfidence_sdk_git::project::internal::SetupRecord::default(),
         ));
         let admin = Admin { running: self, verdict: RefCell::new(Ok(())) };
         for stage in changes.gone.values() {

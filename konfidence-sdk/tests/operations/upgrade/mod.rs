@@ -7,12 +7,12 @@ mod steering;
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::sim::internal::fixture;
 use konfidence_sdk::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, RecordingStore};
 use konfidence_sdk::types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_sdk::types::upgrade::{ResourceRef, UpgradePlan, UpgradeRun, UpgradeRunSpec};
 use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
 use konfidence_sdk::{Timestamp, Value, json};
+use konfidence_sdk_sim::internal::fixture;
 
 /// The plan `ovens` with the groups `trial` (rye, spelt) and, after an approval, `shops` (wheat).
 struct Bakery {

@@ -2,10 +2,10 @@
 
 use konfidence_sdk::json;
 use konfidence_sdk::k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk::sim::internal::fixture::InterceptedStore;
 use konfidence_sdk::store::{Fault, Key, ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::upgrade::UpgradeRun;
-use konfidence_sdk::upgrade::{EntryOutcome, UpgradeRefusal, UpgradeSettings, Upgrades};
+use konfidence_sdk_core::upgrade::{EntryOutcome, UpgradeRefusal, UpgradeSettings, Upgrades};
+use konfidence_sdk_sim::internal::fixture::InterceptedStore;
 
 use super::{Bakery, monday, oven, plan};
 

@@ -2,7 +2,7 @@
 
 use konfidence_sdk::application::Object;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::delivery::remote::RollbackState::{Done, Failed};
+use konfidence_sdk_delivery::remote::RollbackState::{Done, Failed};
 use konfidence_types::delivery::DeploymentTarget;
 
 use super::data::SHOP;

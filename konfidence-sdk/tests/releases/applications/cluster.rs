@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use konfidence_sdk::BoxFuture;
 use konfidence_sdk::application::{LiveError, LiveObjects, LiveRequest, LiveVerb};
-use konfidence_sdk::sim::internal::fixture::items;
+use konfidence_sdk_sim::internal::fixture::items;
 
 use crate::releases::world::*;
 

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::application::Object as Rendered;
-use konfidence_sdk::application::format::{ARTIFACT, CONFIG};
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::deployer::VectorSource;
-use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
-use konfidence_sdk::sim::internal::flux::{self, Outcome};
 use konfidence_sdk::store::{Namespace, Object};
+use konfidence_sdk_application::format::{ARTIFACT, CONFIG};
 use konfidence_sdk_core::internal::archive;
+use konfidence_sdk_core::registry::vector::{Component, Content, Format, Vector};
+use konfidence_sdk_deployer::VectorSource;
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
 use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};

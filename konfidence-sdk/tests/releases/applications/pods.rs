@@ -1,6 +1,6 @@
 //! The pods behind the one Service `web` of an application. Whatever Flux applies, that Service has to lead to one version.
 
-use konfidence_sdk::sim::internal::flux;
+use konfidence_sdk_sim::internal::flux;
 use konfidence_types::delivery::{EndpointSlice, Service};
 use konfidence_types::deployer::{COPY_LABEL, Deployment, Kustomization};
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::delivery::remote::{AnchoredStage, ResumeRequest, RollbackRequest, resume, roll_back};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::store::engine::{Engine, Options, Saved, seeded};
 use konfidence_sdk::store::{MemoryStore, Namespace};
+use konfidence_sdk_core::store::engine::{Engine, Options, Saved, seeded};
+use konfidence_sdk_delivery::remote::{AnchoredStage, ResumeRequest, RollbackRequest, resume, roll_back};
 use konfidence_types::cluster::Anchor;
 use konfidence_types::delivery::{
     DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,

@@ -9,8 +9,8 @@ mod unattended;
 use jiff::SignedDuration;
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::delivery::remote::{Tethered, withdraw};
 use konfidence_sdk::store::ObjectStore;
+use konfidence_sdk_delivery::remote::{Tethered, withdraw};
 use konfidence_types::cluster::{Anchor, Pod};
 use konfidence_types::delivery::{DeploymentTarget, Service, VectorDeployment};
 

@@ -1,7 +1,7 @@
 //! A rollback in the agent's cluster. `applications/behind_an_agent.rs` has that of a pushed application.
 
-use konfidence_sdk::delivery::remote::RollbackState::{Done, Requested};
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk_delivery::remote::RollbackState::{Done, Requested};
 use konfidence_types::cluster::Anchor;
 use konfidence_types::delivery::Service;
 use konfidence_types::history::StageHistory;

@@ -1,8 +1,8 @@
 //! What somebody gains who has the token of an agent, and writes all that it may write.
 
-use konfidence_sdk::delivery::remote::Tethered;
 use konfidence_sdk::delivery::vector_id;
 use konfidence_sdk::store::ObjectStore;
+use konfidence_sdk_delivery::remote::Tethered;
 use konfidence_types::cluster::Anchor;
 use konfidence_types::delivery::VectorDeployment;
 

@@ -1,7 +1,7 @@
 //! A canary while the hub's API server answers, and its controllers are down.
 
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::delivery::remote::{is_under_way, withdraw_within};
+use konfidence_sdk_delivery::remote::{is_under_way, withdraw_within};
 
 use super::{canary, remote};
 use crate::releases::checks::prometheus;

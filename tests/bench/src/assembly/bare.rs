@@ -10,8 +10,8 @@ use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
 use hyper::body::Bytes;
 use konfidence_sdk::Timestamp;
-use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
-use konfidence_sdk::registry::{Digest, media_type};
+use konfidence_sdk_core::registry::vector::{Component, Content, Format, Vector};
+use konfidence_sdk_core::registry::{Digest, media_type};
 use serde_json::json;
 use tokio::time::{Instant, sleep_until};
 

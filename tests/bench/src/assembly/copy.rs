@@ -1,7 +1,7 @@
 //! Copying an OCM component with large blobs between two registries, beside `oras cp`.
 
 use hyper::body::Bytes;
-use konfidence_sdk::registry::{Artifact, Descriptor, Manifest, RegistryExt, ocm};
+use konfidence_sdk_core::registry::{Artifact, Descriptor, Manifest, RegistryExt, ocm};
 use real_apiserver::registry::{self, Distribution};
 use serde_json::{Value, json};
 use tokio::time::Instant;

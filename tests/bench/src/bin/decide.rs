@@ -9,8 +9,8 @@ use clap::Parser;
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::kernel::Domain;
-use konfidence_sdk::promotion::{Action, Inbox, Promotions, load};
 use konfidence_sdk::store::{Key, MemoryStore, ObjectStore, Patch, Version};
+use konfidence_sdk_core::promotion::{Action, Inbox, Promotions, load};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate, label};
 use serde_json::json;
 

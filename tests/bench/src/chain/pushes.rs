@@ -12,7 +12,7 @@ use std::time::Duration;
 use konfidence_registry::HttpRegistry;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::registry::{Access, Artifact, Digest, Logins, RegistryExt};
-use konfidence_sdk::sim::internal::flux::{self, Outcome};
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use real_apiserver::Role;
 use real_apiserver::network::ADDRESS;
 use real_apiserver::registry::{self, Distribution};

@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use konfidence_sdk::pipeline::application_name;
-use konfidence_sdk::registry::{Digest, canonical_json};
+use konfidence_sdk_core::registry::{Digest, canonical_json};
+use konfidence_sdk_pipeline::application_name;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

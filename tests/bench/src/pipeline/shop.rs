@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use konfidence_sdk::sim::argocd;
+use konfidence_sdk_sim::argocd;
 use konfidence_types::pipeline::definitions;
 use real_apiserver::registry::{self, Clients, Distribution};
 use real_apiserver::tools;

@@ -1,6 +1,6 @@
 //! The stage that the controllers take through the API, and the renaming that makes every other stage a copy of it.
 
-use konfidence_sdk::delivery::{route_name, vector_id};
+use konfidence_sdk_delivery::{route_name, vector_id};
 use serde_json::{Value, json};
 
 use crate::BenchResult;

@@ -2,8 +2,8 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use k8s_openapi::api::core::v1::Namespace;
-use konfidence_sdk::sim::kratix;
 use konfidence_sdk::upgrade::UpgradeSettings;
+use konfidence_sdk_sim::kratix;
 use konfidence_types::crds;
 use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun, UpgradeRunSpec};

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use clap::Args;
 use konfidence_kube::process::Process;
-use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
 use konfidence_sdk::upgrade::Upgrades;
+use konfidence_sdk_core::clock::{Clock, ScaledClock, SystemClock};
 use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::annotation::{ACTED, STARTED_BY};
 use kube::api::{ListParams, Patch, PatchParams};

@@ -8,10 +8,10 @@ use e2e::{Call, Controllers, Fault, apply_manifest, manifests, soon, until};
 use jiff::SignedDuration;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::promotion::{Phase, Promotions};
-use konfidence_sdk::sim::Audit;
-use konfidence_sdk::sim::kratix;
 use konfidence_sdk::store::{Key, Object, ObjectStore};
+use konfidence_sdk_core::promotion::{Phase, Promotions};
+use konfidence_sdk_sim::Audit;
+use konfidence_sdk_sim::kratix;
 use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::{
     IntOrString, RolloutGroup, RunState, UpgradeCondition, UpgradePlan, UpgradePlanSpec, UpgradeRun, UpgradeRunSpec,

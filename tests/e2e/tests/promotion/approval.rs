@@ -1,8 +1,8 @@
 //! Sections 4 and 5: approval, and states derived from conditions.
 
 use jiff::SignedDuration;
-use konfidence_sdk::promotion::{Refusal, conditions_of};
 use konfidence_sdk::store::{ObjectStore, Patch, StoreError, Version};
+use konfidence_sdk_core::promotion::{Refusal, conditions_of};
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig, condition, condition_type};
 use kube::ResourceExt;
 use serde_json::json;

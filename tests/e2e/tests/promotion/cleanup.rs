@@ -1,7 +1,7 @@
 //! Sections 9 and 10: mirrored conditions and clean-up.
 
 use jiff::SignedDuration;
-use konfidence_sdk::promotion::conditions_of;
+use konfidence_sdk_core::promotion::conditions_of;
 use konfidence_types::{Condition, VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 use serde_json::json;

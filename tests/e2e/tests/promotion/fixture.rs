@@ -19,11 +19,11 @@ use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::indexes::PROMOTIONS_BY_CONFIG;
 use konfidence_sdk::kernel::{Domain, Reconciler};
 use konfidence_sdk::landscape::Landscapes;
-use konfidence_sdk::promotion::{Promotions, Refusal, conditions_of};
 use konfidence_sdk::store::{Key, Object, ObjectStore, Patch, Precondition, Query, StoreError, Version};
+use konfidence_sdk_core::indexes::PROMOTIONS_BY_CONFIG;
+use konfidence_sdk_core::promotion::{Promotions, Refusal, conditions_of};
 use konfidence_types::{
     Component, Condition, Landscape, LandscapeSpec, SourceRef, Stage, StageSpec, TargetRef, VectorPromotion,
     VectorPromotionConfig, VectorPromotionConfigSpec, VectorTemplate, VectorTemplateSpec, condition, condition_type,

@@ -13,9 +13,9 @@ use konfidence_kube::election::Election;
 use konfidence_kube::process::Process;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::sim::kratix;
 use konfidence_sdk::store::{Key, Object, ObjectStore, Precondition, Query};
 use konfidence_sdk::upgrade::Upgrades;
+use konfidence_sdk_sim::kratix;
 use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{
     RolloutGroup, UpgradeCondition, UpgradePlan, UpgradePlanSpec, UpgradeRun, UpgradeRunSpec,

@@ -2,8 +2,8 @@
 
 use e2e::until;
 use k8s_openapi::api::events::v1::Event;
-use konfidence_sdk::sim::kratix::{ATTEMPTS, HEALTH, PAUSED as PAUSE};
 use konfidence_sdk::store::{ObjectStore, Query};
+use konfidence_sdk_sim::kratix::{ATTEMPTS, HEALTH, PAUSED as PAUSE};
 use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use kube::api::{Patch, PatchParams};

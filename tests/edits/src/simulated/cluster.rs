@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use konfidence_sdk::application::{LiveRequest, LiveVerb};
-use konfidence_sdk::naming::fnv;
-use konfidence_sdk::sim::internal::fixture::{items, text};
+use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_sim::internal::fixture::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk::sim::internal::fixture::{items, text};
-use konfidence_sdk::sim::internal::flux::{self, Outcome};
+use konfidence_sdk_sim::internal::fixture::{items, text};
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

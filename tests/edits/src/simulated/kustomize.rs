@@ -1,6 +1,6 @@
 //! What Kustomize makes of objects, for the patches and images that the deployer gives Flux.
 
-use konfidence_sdk::sim::internal::fixture::{items, text};
+use konfidence_sdk_sim::internal::fixture::{items, text};
 use regex::Regex;
 use serde_json::Value;
 

@@ -25,14 +25,14 @@ use konfidence_sdk::application::{Applications, LiveError, LiveObjects, LiveRequ
 use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::delivery::{Delivery, Settings};
 use konfidence_sdk::event::NoEvents;
-use konfidence_sdk::kernel::{Domain, Observer, Reconciler, Report, Runner, StoreOver, Task, WatchOver};
 use konfidence_sdk::policy::{Policies, StageName};
 use konfidence_sdk::project::{Place, Project, Request};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::registry::{MemoryRegistry, RegistryError};
-use konfidence_sdk::sim::internal::fixture::{NamedObjects, condition_of, text};
-use konfidence_sdk::sim::internal::flux::{self as stand_in, Outcome};
 use konfidence_sdk::store::{Key, MemoryStore, Namespace, Object};
+use konfidence_sdk_core::kernel::{Domain, Observer, Reconciler, Report, Runner, StoreOver, Task, WatchOver};
+use konfidence_sdk_sim::internal::fixture::{NamedObjects, condition_of, text};
+use konfidence_sdk_sim::internal::flux::{self as stand_in, Outcome};
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget, EndpointSlice, Service};
 use konfidence_types::deployer::{COPY_LABEL, Deployment, HelmRelease, Kustomization, OciRepository};
 use konfidence_types::{SourceRef, TargetRef, VectorTemplate};

@@ -9,11 +9,11 @@ use flate2::read::GzDecoder;
 use futures::FutureExt;
 use futures::executor::block_on;
 use konfidence_sdk::application::chart::{Folder, Rendering};
-use konfidence_sdk::application::{Config, Object, RenderedStage, Unpinned, format, parse_image};
 use konfidence_sdk::project::Project;
 use konfidence_sdk::project::operations::{PushHost, PushRequest};
 use konfidence_sdk::project::pushes::PushesError;
 use konfidence_sdk::registry::{Digest, Keyring, Logins, MemoryRegistry, Registry, RegistryExt};
+use konfidence_sdk_application::{Config, Object, RenderedStage, Unpinned, format, parse_image};
 use serde_json::{Value, json};
 
 use super::flux::Flux;

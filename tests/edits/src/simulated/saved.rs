@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk::clock::ManualClock;
-use konfidence_sdk::sim::internal::fixture::text;
-use konfidence_sdk::store::engine::{self, Collection, Engine, Options};
 use konfidence_sdk::store::{MemoryStore, Namespace};
+use konfidence_sdk_core::store::engine::{self, Collection, Engine, Options};
+use konfidence_sdk_sim::internal::fixture::text;
 use konfidence_types::delivery::{DeploymentTarget, StageVersion, VectorActivation, VectorDeployment};
 use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};

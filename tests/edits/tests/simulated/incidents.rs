@@ -3,9 +3,9 @@
 use edit_sequences::simulated::Simulated;
 use edit_sequences::{App, Event, Form, Incident, Sequence, Stage, play};
 use futures::executor::block_on;
-use konfidence_sdk::application::suspend_applications;
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::sim::internal::fixture::NamedObjects;
+use konfidence_sdk_application::suspend_applications;
+use konfidence_sdk_sim::internal::fixture::NamedObjects;
 use konfidence_types::deployer::HelmRelease;
 use serde_json::json;
 

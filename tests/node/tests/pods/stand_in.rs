@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::sim::internal::flux::{self, Outcome};
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use serde_json::{Value, json};
 
 use crate::shell::{attempt, run};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use konfidence_registry::HttpOutgoing;
-use konfidence_sdk::delivery::trial_rules;
 use konfidence_sdk::outgoing::{Destination, Outgoing, Request};
+use konfidence_sdk_delivery::trial_rules;
 use konfidence_types::delivery::SplitKind::{self, Core, Full};
 use konfidence_types::delivery::VECTOR_HEADER;
 use konfidence_types::policy::PREVIEW_HEADER;

@@ -1,7 +1,7 @@
 //! Tests of the hook and the metrics, with a domain over a store and a registry in memory.
 
 use axum::body::Body;
-use konfidence_sdk::assembly::Settings;
+use konfidence_sdk::assembly::AssemblySettings;
 use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::kernel::{Reconciler, Runner};
@@ -32,7 +32,7 @@ impl Fixture {
             (MemoryStore::new(), MemoryRegistry::new(), Registry::with_prefix("konfidence"));
         let (clock, token) = (ManualClock::new(Timestamp::UNIX_EPOCH), NamedTempFile::new().unwrap());
         std::fs::write(&token, "sesame\r\n").unwrap();
-        let mut settings = Settings::default();
+        let mut settings = AssemblySettings::default();
         settings.by_default = true;
         let domain = Assembly::new(Arc::new(registry.clone()), Arc::new(FakeCryptography::default()), settings);
         let counted = AssemblyMetrics::register(&mut metrics, &domain, &(Arc::new(clock.clone()) as _));

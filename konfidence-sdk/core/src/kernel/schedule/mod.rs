@@ -53,7 +53,8 @@ pub struct ScheduleError {
 /// A five-field cron expression in a time zone.
 ///
 /// ```
-/// use konfidence_sdk::{jiff::tz::TimeZone, kernel::schedule::Schedule};
+/// use konfidence_sdk::jiff::tz::TimeZone;
+/// use konfidence_sdk_core::kernel::schedule::Schedule;
 ///
 /// let workdays = Schedule::new("30 4 * * MON-FRI", TimeZone::UTC)?;
 /// let saturday = "2026-09-05T12:00:00Z".parse()?;

@@ -51,7 +51,7 @@ impl Reconciler<Promotions> {
         })
         .await?;
         let released = ensure_stored::<_, Refusal>(released, Some(&merge))?;
-        tracing::info!(target: "konfidence_sdk::promotion::operations::release", %config, promotion, by, "hold released");
+        tracing::info!(target: "konfidence_sdk_core::promotion::operations::release", %config, promotion, by, "hold released");
         Ok(released)
     }
 }

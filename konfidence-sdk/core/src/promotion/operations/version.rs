@@ -24,7 +24,7 @@ const MAX_VERSION: usize = 128;
 /// controller treats vectors as opaque text.
 ///
 /// ```
-/// use konfidence_sdk::promotion::split_vector;
+/// use konfidence_sdk_core::promotion::split_vector;
 ///
 /// assert_eq!(split_vector("registry.example:5000/bakery//menu:1.0.0"), Some(("registry.example:5000/bakery//menu", "1.0.0")));
 /// assert_eq!(split_vector("bakery//menu@sha256:0f"), Some(("bakery//menu", "sha256:0f")));
@@ -40,7 +40,7 @@ pub fn split_vector(vector: &str) -> Option<(&str, &str)> {
 /// digit is required so that the name of a template or a stage, given by mistake, is not taken for a version.
 ///
 /// ```
-/// use konfidence_sdk::promotion::is_version;
+/// use konfidence_sdk_core::promotion::is_version;
 ///
 /// assert!(is_version("v1.0.0-rc.1") && !is_version("menu") && !is_version("menu:1"));
 /// ```

@@ -32,7 +32,7 @@ impl SharedLogin {
     pub fn keyring(&self, project: &str) -> Keyring {
         // A broken file must not stop the projects that have logins of their own.
         let read = |source: &Arc<Source>| {
-            source().inspect_err(|why| tracing::warn!(target: "konfidence_sdk::registry::keyring::shared", why, "the shared credentials are not used")).ok()
+            source().inspect_err(|why| tracing::warn!(target: "konfidence_sdk_core::registry::keyring::shared", why, "the shared credentials are not used")).ok()
         };
         let shared = self
             .source

@@ -27,7 +27,7 @@ use crate::clock::{Clock, SystemClock};
 /// ```
 /// use konfidence_sdk::store::{Key, MemoryStore, ObjectStore, Patch, StoreError, Version};
 /// use konfidence_sdk::types::{Stage, StageSpec};
-/// use serde_json::json;
+/// use konfidence_sdk::json;
 ///
 /// # futures::executor::block_on(async {
 /// let store = MemoryStore::new();
@@ -61,12 +61,12 @@ impl Default for MemoryStore {
 impl MemoryStore {
     /// Creates an empty store whose objects carry the machine's time.
     pub fn new() -> Self {
-        Self::with_clock(Arc::new(SystemClock))
+        Self::with_clock(SystemClock)
     }
 
     /// Creates an empty store whose objects carry the time of `clock`.
-    pub fn with_clock(clock: Arc<dyn Clock>) -> Self {
-        Self::over(Engine::new(Options::new(clock)))
+    pub fn with_clock(clock: impl Clock + 'static) -> Self {
+        Self::over(Engine::new(Options::new(Arc::new(clock))))
     }
 
     /// Creates a typed view of an engine. Stores over the same engine share their objects.

@@ -18,7 +18,7 @@ use konfidence_types::pipeline::{Conditions, Order, Preparation, Product, Regist
 use serde_json::{Value, json};
 
 use crate::access::repository;
-use crate::{ClusterProbe, Helm, Orders, Platform, Ports, ProbeError, Release, Settings};
+use crate::{ClusterProbe, Helm, Orders, PipelineSettings, Platform, Ports, ProbeError, Release};
 
 pub(crate) const SOURCE: &str = "oci://registry.example/sources/till";
 pub(crate) const SETTINGS: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: till}}";
@@ -88,7 +88,8 @@ impl Bakery {
         let clock = ManualClock::new("2026-03-02T05:00:00Z".parse().unwrap());
         let (store, registry) = (MemoryStore::with_clock(Arc::new(clock.clone())), MemoryRegistry::new());
         let (outside, events) = (Arc::<Outside>::default(), RecordedEvents::default());
-        let ports = Ports::new(Settings::default(), Arc::new(registry.clone()), Arc::new(FakeCryptography::default()));
+        let ports =
+            Ports::new(PipelineSettings::default(), Arc::new(registry.clone()), Arc::new(FakeCryptography::default()));
         let (time, sink) = (Arc::new(clock.clone()), Arc::new(events.clone()));
         let orders =
             Reconciler::over(Orders::new(ports.clone(), outside.clone()), store.clone(), time.clone(), sink.clone());

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::policy::internal::mistake_in_check;
+use konfidence_sdk_git::project::internal::{
+    Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
+    secret_with, some_of,
+};
+use konfidence_sdk_git::project::{Project as ProjectFile, credentials};
 use konfidence_types::policy::StagePolicy;
 use serde_json::json;
 
 use super::handovers::with_predecessors;
 use super::{AppWrites, Predecessor, SetupPlan, SetupRequest, Writes, summary};
-use crate::git::project::internal::{
-    Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
-    secret_with, some_of,
-};
-use crate::git::project::{Project as ProjectFile, credentials};
-use crate::policy::internal::mistake_in_check;
 use crate::project::entry::Entry;
 use crate::project::git::apps::PlannedStage;
 use crate::project::git::{PACE, Patience, SetupHost};

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_git::project::internal::{GateChanges, prove, recorded, remarks_on_host};
+use konfidence_sdk_git::project::{Project as ProjectFile, Versions, examine, vector_of};
 use konfidence_types::Landscape;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_TYPE;
@@ -13,8 +15,6 @@ use serde_json::{Value, json};
 use super::checks::refused;
 use super::{SetupPlan, SetupRequest, Writes};
 use crate::git::GitStore;
-use crate::git::project::internal::{GateChanges, prove, recorded, remarks_on_host};
-use crate::git::project::{Project as ProjectFile, Versions, examine, vector_of};
 use crate::project::entry::Entry;
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_git::project::internal::{Changes, FROM_FILE, Handover, Recorded};
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
 use kube::ResourceExt;
 
-use crate::git::project::internal::{Changes, FROM_FILE, Handover, Recorded};
 use crate::project::entry::Entry;
 use crate::store::StoreError;
 

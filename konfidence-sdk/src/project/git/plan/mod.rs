@@ -12,12 +12,12 @@ mod writes;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_git::project::internal::GateChanges;
 use konfidence_types::Stage;
 use serde_json::Value;
 
 use super::apps::PlannedStage;
 use super::predecessor::Predecessor;
-use crate::git::project::internal::GateChanges;
 use crate::git::{Clusters, Credentials, Git};
 use crate::store::Key;
 

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_sdk_git::project::internal::{
+    AppStage, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of,
+};
 use konfidence_types::git::GitTarget;
 
 use super::SetupRequest;
-use crate::git::project::internal::{AppStage, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of};
 
 pub(super) fn of_changes(
     expansion: &Expansion<'_>,

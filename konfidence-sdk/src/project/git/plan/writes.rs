@@ -1,11 +1,11 @@
 //! The writes of a set-up. New gates hold before any Stage changes, and old ones are loosened only afterwards (V62).
 
+use konfidence_sdk_git::project::internal::{APPS_JOINED, FROM_FILE, GateChanges, PolicyChange};
 use konfidence_types::policy::{StagePolicy, StagePolicySpec};
 use konfidence_types::{Conditions, condition};
 use kube::ResourceExt;
 
 use super::{AppWrites, SetupPlan, Writes};
-use crate::git::project::internal::{APPS_JOINED, FROM_FILE, GateChanges, PolicyChange};
 use crate::project::entry::Entry;
 use crate::project::git::{Patience, SetupHost};
 use crate::project::pushes::PushesError;

@@ -3,10 +3,10 @@
 use futures::executor::block_on;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk::git::project::internal::{HostFinding, Signals, examine_host};
 use konfidence_sdk::store::{Key, ObjectStore, Patch, Query, Version};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk_git::project::internal::{HostFinding, Signals, examine_host};
 use serde_json::json;
 
 use super::Fleet;

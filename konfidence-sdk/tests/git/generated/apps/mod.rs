@@ -17,19 +17,19 @@ use futures::executor::block_on;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::clock::ManualClock;
-use konfidence_sdk::delivery::{self, Delivery};
-use konfidence_sdk::git::project::internal::{Apps, Changes};
 use konfidence_sdk::git::{Clusters, Credentials, Git, GitReleases, Settings};
 use konfidence_sdk::history::Histories;
-use konfidence_sdk::kernel::{Domain, Reconciler, Runner, WatchOver};
-use konfidence_sdk::landscape::{self, Landscapes};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::project::{Place, Project, Request};
-use konfidence_sdk::promotion::{Phase, Promotions};
 use konfidence_sdk::store::{Key, MemoryStore, Namespace, ObjectStore, Query, RecordingStore};
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use konfidence_sdk_core::kernel::{Domain, Reconciler, Runner, WatchOver};
+use konfidence_sdk_core::promotion::{Phase, Promotions};
+use konfidence_sdk_delivery::{self as delivery, Delivery};
+use konfidence_sdk_git::project::internal::{Apps, Changes};
+use konfidence_sdk_landscape::{self as landscape, Landscapes};
 use serde_json::{Value, json};
 
 use crate::host::{Host, URL, remote};
@@ -93,7 +93,7 @@ impl Fleet {
         );
         let own = expansion.stages.iter().flat_map(|stage| expansion.objects_of(stage));
         expansion
-            .common_objects(&Changes::default(), true, &konfidence_sdk::git::project::internal::SetupRecord::default())
+            .common_objects(&Changes::default(), true, &konfidence_sdk_git::project::internal::SetupRecord::default())
             .into_iter()
             .chain(own)
             .for_each(|object| fleet.insert(object));

@@ -1,8 +1,8 @@
 //! Which apps a poll wakes, and what it notices about the repository.
 
-use konfidence_sdk::git::project::internal::{OutageCause, Signals};
 use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Collection, Document, EngineError, Scope};
+use konfidence_sdk_git::project::internal::{OutageCause, Signals};
 
 use super::*;
 

@@ -139,7 +139,7 @@ fn v35_a_rollback_leaves_what_git_has_and_not_the_open_request() {
         let histories = block_on(fleet.store.list(&Query::<StageHistory>::all())).unwrap().items;
         let mut all = histories.iter().map(|history| &history.spec.releases);
         let releases = all.find(|releases| releases[0].rollback).unwrap();
-        [1, 2].map(|index| konfidence_sdk::history::outcome(releases, index))
+        [1, 2].map(|index| konfidence_sdk_history::outcome(releases, index))
     };
     assert_eq!(outcomes(&fleet), ["Promoted", "Served"]);
     fleet.host.squash(&fleet.host.open_request().unwrap(), "prod/cart");
