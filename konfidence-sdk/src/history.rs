@@ -4,14 +4,14 @@
 //!
 //! ```
 //! use konfidence_sdk::history::{Histories, Unit, serving_at};
-//! use konfidence_sdk::project::Project;
-//! use konfidence_sdk::store::{MemoryStore, ObjectStore, Patch};
+//! use konfidence_sdk::project::{Place, Project};
+//! use konfidence_sdk::store::{Key, MemoryStore, ObjectStore, Patch};
 //!
 //! # futures::executor::block_on(async {
 //! let store = MemoryStore::new();
-//! let prod = Project::builder("bakery").landscape("eu", ["prod"]).create(store.clone()).await?.stage("eu", "prod")?;
-//! let stage = store.get(&prod).await?.unwrap();
-//! store.patch(&prod, &Patch::edit(&*stage, |it| it.spec.vector = "menu:1".into())).await?;
+//! let bakery = Project::builder("bakery").landscape("eu", ["prod"]).create(store.clone()).await?;
+//! let stage = bakery.stage(Place { landscape: "eu", name: "prod" }).await?;
+//! store.patch(&Key::of(&*stage), &Patch::edit(&*stage, |it| it.spec.vector = "menu:1".into())).await?;
 //!
 //! let unit = Unit::stage("bakery", "eu", "prod");
 //! Histories::over(store.clone()).reconcile(&unit).await?;
