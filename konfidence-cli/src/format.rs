@@ -9,9 +9,9 @@ use clap::builder::styling::AnsiColor;
 #[cfg(feature = "full")]
 use comfy_table::{Table, presets};
 use erased_serde::Serialize;
-#[cfg(feature = "full")]
-use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk_base::text::OneLine;
+#[cfg(feature = "full")]
+use konfidence_sdk_core::promotion::split_vector;
 
 use crate::failure::Failure;
 #[cfg(feature = "full")]
@@ -69,6 +69,14 @@ pub(crate) fn data(text: impl Display) -> Result<(), Failure> {
 /// Writes a line for users to stderr. A closed stderr is ignored: a panic would hide the exit code.
 pub(crate) fn complain(text: impl Display) {
     lines(text.to_string()).iter().for_each(quote);
+}
+
+/// Writes the warnings of an operation to stderr.
+#[cfg(feature = "full")]
+pub(crate) fn warn(warnings: &[String]) {
+    for warning in warnings {
+        complain(format!("warning: {warning}"));
+    }
 }
 
 /// Writes a line of another program to stderr, in its own words.

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use clap::Args;
 use futures::TryFutureExt;
-use konfidence_sdk::git::project::versions_in_name;
-use konfidence_sdk::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::{Endorsed, Request};
-use konfidence_sdk::promotion::{Phase, awaits_clearance};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
+use konfidence_sdk_core::promotion::{Phase, awaits_clearance};
+use konfidence_sdk_git::project::versions_in_name;
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
@@ -18,7 +18,7 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
 use crate::git::candidate::CandidateArgs;
-use crate::git::naming::{AppArgs, vector_of};
+use crate::git::naming::AppArgs;
 use crate::git::whole_stage::Selection;
 use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
@@ -257,12 +257,12 @@ impl Promote {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
         if self.app.to.is_some() {
-            self.vector = vector_of(&cluster, &self.config, None, &self.vector).await?;
+            self.vector = cluster.project().app_vector(&self.config, None, &self.vector).await?;
             self.config = self.app.config(&self.config);
         }
         let key = Key::new(&cluster.namespace, &self.config);
         // A user who may not read the rest of the project gets no warning.
-        let resolved = cluster.promotions().resolve_vector(&key, &self.vector).await;
+        let resolved = cluster.project().resolve_vector(key.name(), &self.vector).await;
         let is_known = resolved.ok().is_none_or(|resolved| resolved.is_known);
         let reason = self.reason.as_deref().unwrap_or_default();
         let (created, _) = cluster

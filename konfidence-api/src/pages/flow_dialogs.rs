@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::policy::{has_gone_back, is_marked};
-use konfidence_sdk::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
 use konfidence_sdk::types::{SourceRef, VectorPromotion, annotation, condition, condition_type};
 use konfidence_sdk::{ResourceExt, json};
+use konfidence_sdk_core::policy::{has_gone_back, is_marked};
+use konfidence_sdk_core::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
 use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects, note};
@@ -216,7 +216,11 @@ fn choose(call: &Call, flow: &Flow) -> Dialog {
 }
 
 async fn promote(call: &Call, flow: &Flow, text: &str) -> Answer<Dialog> {
-    let resolved = if is_version(text) { call.promotions().resolve_vector(&call.key(), text).await.ok() } else { None };
+    let resolved = if is_version(text) {
+        call.service.project(&call.project).resolve_vector(&call.name, text).await.ok()
+    } else {
+        None
+    };
     // A version that does not resolve stays as it is, and the prediction says why.
     let vector = resolved.map_or_else(|| text.to_owned(), |resolved| resolved.vector);
     let ([_, target], action) =

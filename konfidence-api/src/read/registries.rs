@@ -10,16 +10,16 @@ use futures::FutureExt;
 use futures::future::Shared;
 use konfidence_controllers::domains::Context;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::application::format;
-use konfidence_sdk::application::impact::Direction;
-use konfidence_sdk::git::project::internal::provenance::{Commit, commit};
-use konfidence_sdk::pipeline::{self, History, KITCHEN, Verifier, kitchen_keys};
-use konfidence_sdk::registry::vector::{self, Content, Difference};
 use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, RegistryExt, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::types::pipeline::{Kitchen, Registry, Scheme, Serving};
 use konfidence_sdk::{BoxFuture, json};
+use konfidence_sdk_application::format;
+use konfidence_sdk_application::impact::Direction;
+use konfidence_sdk_core::registry::vector::{self, Content, Difference};
+use konfidence_sdk_git::project::internal::provenance::{Commit, commit};
+use konfidence_sdk_pipeline::{self as pipeline, History, KITCHEN, Verifier, kitchen_keys};
 use tokio::time::{Instant, timeout};
 
 use super::manifests::Change;
@@ -222,7 +222,7 @@ impl Registries {
                 let layer = registry.read_blob(&at, manifest.layers.first().ok_or("its artifact has no layer")?).await;
                 objects[side] = pipeline::rendered_objects(&layer.map_err(|it| it.with_flag_remedy())?)?;
             }
-            Ok(manifests::difference(&objects[0], &objects[1], manifests::MAX_LINES))
+            Ok(format::difference(&objects[0], &objects[1], manifests::MAX_LINES))
         };
         self.manifests.get(call, (format!("{from} {to}"), Resource::of::<Serving>(), VECTOR_LIFETIME), read).known
     }

@@ -1,8 +1,8 @@
 //! `konfidence cluster resume` (L12).
 
 use clap::Args;
-use konfidence_sdk::delivery::remote::{ResumeRequest, resume};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk_delivery::remote::{ResumeRequest, resume};
 use konfidence_types::Stage;
 use kube::ResourceExt;
 
@@ -40,7 +40,7 @@ impl Resume {
         // The agent knows the namespace of the landscape, and not that of the project.
         let stage = match cluster.store.get(&Key::<Stage>::new(&cluster.namespace, &self.stage.name)).await {
             Ok(Some(stage)) => stage,
-            _ => cluster.policies().stage(&self.stage.stage(&cluster).await?).await?,
+            _ => cluster.stage(&self.stage.stage(&cluster).await?).await?,
         };
         let mut request = ResumeRequest::default();
         request.changes_vector = self.change_vector;

@@ -5,10 +5,12 @@
 mod generated;
 mod host;
 mod onboarding;
+mod operations;
 mod patterns;
 mod proposals;
 mod search;
 mod statuses;
+mod test_project;
 mod world;
 mod writes;
 
@@ -17,15 +19,15 @@ use std::sync::Arc;
 
 use futures::executor::block_on;
 use host::{FILE, remote};
-use konfidence_sdk::assembly::{self, Assembly};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::Git;
-use konfidence_sdk::git::kinds::Application;
 use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::registry::FakeCryptography;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Patch};
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorTemplate};
+use konfidence_sdk_assembly::{self as assembly, Assembly};
+use konfidence_sdk_git::kinds::Application;
 use proptest::prelude::*;
 use serde_json::json;
 use world::World;
@@ -42,7 +44,7 @@ fn v2_a_tag_that_has_moved_is_not_committed() {
     let assembly = Assembly::new(
         Arc::new(world.registry.clone()),
         Arc::new(FakeCryptography::default()),
-        assembly::Settings::default(),
+        assembly::AssemblySettings::default(),
     );
     let assembly = Reconciler::over(assembly, world.store.clone(), world.clock.clone(), Arc::new(NoEvents));
     block_on(Runner::new(&assembly, world.store.clone()).run_until_idle()).unwrap();

@@ -36,18 +36,21 @@ pub fn is_futile(promotion: &VectorPromotion, source: Option<&Stage>, target: &S
             || reported(source, STALLED).is_some()
             || Ledger::of(source).entry(vector).is_some_and(|entry| entry.failing.is_some())
     };
-    let is_by_hand = crate::promotion::Overrule::of(promotion).is_some();
+    let is_by_hand = konfidence_sdk_core::promotion::Overrule::of(promotion).is_some();
     undoes_hotfix
         || source.is_some_and(|source| {
             !is_by_hand && (has_withdrawn(source, vector) || (awaits_source(promotion) && has_failed(source)))
         })
 }
 
+pub(super) fn lacks_votes(gates: &[GateState]) -> bool {
+    gates.iter().any(|gate| gate.votes.is_some() && !gate.passes())
+}
+
 /// Returns what a promotion with these gates waits for.
 pub(super) fn state(promotion: &PromotionOverview, gates: &[GateState]) -> State {
-    let lacks_votes = gates.iter().any(|gate| gate.votes.is_some() && !gate.passes());
     let has = |reason| promotion.waits.iter().any(|wait| wait.reason == reason);
-    if has("Approval") || lacks_votes {
+    if has("Approval") || lacks_votes(gates) {
         State::WaitsForApproval
     } else if has("SourceNotActive") {
         State::WaitsForSource

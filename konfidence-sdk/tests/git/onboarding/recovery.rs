@@ -1,12 +1,12 @@
 //! What becomes of a project's pull requests after a restore and after a rebuild, and what an operator's monitoring sees.
 
 use konfidence_sdk::git::Git;
-use konfidence_sdk::git::project::internal::Signals;
-use konfidence_sdk::project::Request;
+use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk_git::project::internal::Signals;
 use serde_json::Value;
 
 use super::has;
@@ -15,7 +15,7 @@ use crate::host::remote;
 
 const BY_HAND: &str = "pullRequest: true";
 
-impl Team<'_> {
+impl Team {
     /// Returns the number and the branch of each open pull request, the oldest first.
     fn requests(&self) -> Vec<(u64, String)> {
         let listed = ready(self.git.list_pull_requests(&remote())).unwrap();
@@ -51,7 +51,12 @@ impl Team<'_> {
     }
 
     fn roll_back(&self) {
-        ready(self.project.roll_back("prod", "cart", None, &Request::by("anna").comment("slow"))).unwrap();
+        ready(self.project.roll_back(
+            Place { landscape: "prod", name: "cart" },
+            None,
+            &Request::by("anna").comment("slow"),
+        ))
+        .unwrap();
         self.wait();
     }
 }
@@ -97,15 +102,20 @@ fn p18_a_rejection_outlasts_the_adoption_of_a_commit() {
     story(|team| {
         team.set_up("", |_| ());
         team.change("cart/dev", "tag: v3");
-        let candidate = ready(team.project.candidates("cart", "prod")).unwrap().remove(0);
+        let candidate = ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap().remove(0);
         ready(team.project.reject(&candidate.promotion, &Request::by("anna").comment("not this one"))).unwrap();
         team.change("cart/prod", "tag: v2");
-        assert_eq!(ready(team.project.candidates("cart", "prod")).unwrap(), [], "{}", team.status());
+        assert_eq!(
+            ready(team.project.candidates(Place { landscape: "prod", name: "cart" })).unwrap(),
+            [],
+            "{}",
+            team.status()
+        );
     });
 }
 
 /// Opens a pull request for prod, as another installation has.
-fn propose(team: &Team<'_>, branch: &str, folder: &str, message: &str) {
+fn propose(team: &Team, branch: &str, folder: &str, message: &str) {
     let mut commit = konfidence_sdk::git::Commit::default();
     (commit.parent, commit.message, commit.new_branch) = (team.head(), message.into(), Some(branch.into()));
     commit.files.insert(format!("{folder}/values.yaml"), "tag: v7".into());
