@@ -193,7 +193,7 @@ impl Reader {
 
 /// Returns the vector that git has for a Stage, or else the one that it asks for.
 fn vector_in(stage: Stage) -> Option<String> {
-    let placed = konfidence_sdk::project::versions::internal::LandscapeStage::new("", stage.into());
+    let placed = konfidence_sdk_git::project::internal::LandscapeStage::new("", stage.into());
     Some(placed.ledger.entries.first().map_or(&placed.stage.spec.vector, |entry| &entry.vector).clone())
         .filter(|vector| !vector.is_empty())
 }
