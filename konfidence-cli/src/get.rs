@@ -7,6 +7,7 @@ mod table;
 mod watch;
 
 use clap::{Args, ValueEnum};
+use konfidence_sdk::project::ProjectError;
 use konfidence_sdk::store::StoreError;
 use serde_json::{Value, json};
 
@@ -135,7 +136,7 @@ impl Get {
                     namespaces.extend(found.by_landscape.into_values().map(Some));
                 }
                 // The stages of the namespace itself need no right on landscapes.
-                Err(StoreError::Forbidden { .. } | StoreError::NotServed { .. }) => {}
+                Err(ProjectError::Store(StoreError::Forbidden { .. } | StoreError::NotServed { .. })) => {}
                 Err(error) => return Err(cluster.read_failure(error)),
             }
         }

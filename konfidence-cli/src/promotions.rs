@@ -7,7 +7,7 @@ use futures::TryFutureExt;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::{Endorsed, Request};
-use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk::store::{ObjectStore, Query};
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
 use konfidence_sdk_core::promotion::{Phase, awaits_clearance};
 use konfidence_sdk_git::project::versions_in_name;
@@ -260,9 +260,8 @@ impl Promote {
             self.vector = cluster.project().app_vector(&self.config, None, &self.vector).await?;
             self.config = self.app.config(&self.config);
         }
-        let key = Key::new(&cluster.namespace, &self.config);
         // A user who may not read the rest of the project gets no warning.
-        let resolved = cluster.project().resolve_vector(key.name(), &self.vector).await;
+        let resolved = cluster.project().resolve_vector(&self.config, &self.vector).await;
         let is_known = resolved.ok().is_none_or(|resolved| resolved.is_known);
         let reason = self.reason.as_deref().unwrap_or_default();
         let (created, _) = cluster

@@ -64,7 +64,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         Box::pin(self.end_freeze(&PolicyTarget::new(landscape, Vec::new()), request)).await
     }
 
-    /// Removes the StagePolicy named `policy`, so that its gates no longer block promotions. Needs the feature `policy`.
+    /// Removes the policy named `policy`, so that its gates no longer block promotions. Needs the feature `policy`.
     ///
     /// Deleting a policy is not enough, because its Stages then stay closed. This method also works for a policy that
     /// was already deleted. The result warns of each rollout that keeps the policy's steps and checks.
