@@ -29,13 +29,13 @@ pub(super) const FILTERS: [(&str, &str, Look); 7] = [
 ];
 
 /// Returns the position in [`FILTERS`] of a flow by the worst of its own state and that of its Stages.
-pub(super) fn filter_of((state, needs_approval, stage): (FlowState, bool, Option<StageState>)) -> usize {
+pub(super) fn filter_of((state, needs_approval, of_stage): (FlowState, bool, Option<StageState>)) -> usize {
     match state {
-        _ if stage.is_some_and(StageState::has_failed) => 0,
+        _ if of_stage.is_some_and(StageState::has_failed) => 0,
         FlowState::NotReady | FlowState::Blocked | FlowState::Failed => 0,
         FlowState::Waiting if needs_approval => 1,
-        FlowState::InSync if stage.is_some_and(StageState::is_unsettled) => 2,
-        FlowState::InSync if stage.is_some_and(StageState::awaits_adoption) => 4,
+        FlowState::InSync if of_stage.is_some_and(StageState::is_unsettled) => 2,
+        FlowState::InSync if of_stage.is_some_and(StageState::awaits_adoption) => 4,
         FlowState::InProgress | FlowState::Ready => 2,
         FlowState::Waiting => 3,
         FlowState::Held | FlowState::Suspended => 4,

@@ -99,8 +99,8 @@ fn failed_source(decision: &Decision) -> Option<String> {
     let Decision::Promotion(flow, promotion) = decision else { return None };
     let [source, _] = flow.ends();
     let stage = flow.stage(&source).filter(|stage| stage.spec.vector == promotion.spec.vector)?;
-    let state = StageState::of(stage);
-    state.has_failed().then(|| format!("{}: {}", end_name(&source), state.summary))
+    let of_source = StageState::of(stage);
+    of_source.has_failed().then(|| format!("{}: {}", end_name(&source), of_source.summary))
 }
 
 fn review_page(project: &str, promotions: &str) -> String {

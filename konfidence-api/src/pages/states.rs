@@ -10,14 +10,14 @@ use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED};
 use super::text::{ends, since};
 
 pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
-    let state = StageState::of(stage);
-    let look = match state.state {
-        _ if state.has_failed() => FAILED,
-        _ if state.awaits_adoption() => BLOCKED,
+    let current = StageState::of(stage);
+    let look = match current.state {
+        _ if current.has_failed() => FAILED,
+        _ if current.awaits_adoption() => BLOCKED,
         State::Running | State::Hotfix => DONE,
         other => super::apps::look(other),
     };
-    (look, state.summary)
+    (look, current.summary)
 }
 
 /// Returns the state of a Stage in a few words.

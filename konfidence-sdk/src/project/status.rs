@@ -77,7 +77,7 @@ impl Project {
     ///
     /// # Errors
     /// [`ProjectError::Store`] if the read fails. On a cluster, the caller needs the permission to list Landscapes in
-    /// all namespaces, which a ClusterRoleBinding to the role `konfidence-viewer` gives.
+    /// all namespaces, which a `ClusterRoleBinding` to the role `konfidence-viewer` gives.
     pub async fn list(store: &impl ObjectStore<Landscape>) -> Result<Vec<String>, ProjectError> {
         let landscapes = store.list(&Query::all()).await?.items;
         let names: BTreeSet<_> = landscapes.iter().filter_map(|landscape| landscape.namespace()).collect();

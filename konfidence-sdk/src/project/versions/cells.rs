@@ -164,18 +164,18 @@ pub(super) fn of(stage: &Stage, ledger: &Ledger) -> BTreeMap<String, Cell> {
     let active = stage.active().map(|active| &active.vector);
     let failing_before = active.and_then(|active| ledger.entry(active)?.failing.as_ref());
     let active = active.and_then(|active| ledger.versions(active));
-    let state = state_in_git(stage, &entry.vector, entry.failing.is_some());
+    let in_git = state_in_git(stage, &entry.vector, entry.failing.is_some());
     let arriving = active.map(|active| committed_changes(&active, &present)).unwrap_or_default();
     let wanted = ledger.versions(&stage.spec.vector).filter(|_| !is_active(stage) && stage.spec.vector != entry.vector);
     let wanted = wanted.map(|wanted| committed_changes(&present, &wanted)).unwrap_or_default();
     // A state is about the components that fail, or else about those that move, or else about all.
     let mut subjects: Vec<_> = entry.failing.iter().flatten().collect();
-    if subjects.is_empty() && state != State::Unknown {
+    if subjects.is_empty() && in_git != State::Unknown {
         subjects.extend(arriving.iter().chain(&wanted).map(|change| &change.component));
     }
     let cells = present.iter().map(|(name, version)| {
         let is_subject = subjects.is_empty() || subjects.iter().any(|subject| *subject == name);
-        let mut cell = cell(version, if is_subject { state } else { State::Running });
+        let mut cell = cell(version, if is_subject { in_git } else { State::Running });
         let arrival = arriving.iter().find(|change| change.component == name).filter(|_| edit(stage).is_none());
         if let Some(change) = arrival.filter(|_| cell.state <= State::Deploying) {
             cell.version = change.from.clone().unwrap_or_default();

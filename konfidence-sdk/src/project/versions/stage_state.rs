@@ -40,15 +40,21 @@ impl StageState {
     /// Returns the state of `stage`.
     pub fn of(stage: &Stage) -> Self {
         let is_in_git = is_through_git(stage);
-        let (state, summary) = if is_in_git { of_cells(stage) } else { of_conditions(stage) };
-        let needs_attention = match state {
+        let (overall, summary) = if is_in_git { of_cells(stage) } else { of_conditions(stage) };
+        let needs_attention = match overall {
             State::Running | State::Empty => false,
             State::Hotfix => cells::edit(stage).is_some(),
             State::Held if !is_in_git => true,
-            _ => state >= State::Aborted || is_stalled(stage) || has_failed_to_return(stage),
+            _ => overall >= State::Aborted || is_stalled(stage) || has_failed_to_return(stage),
         };
         let is_deployed = is_in_git || has_deployer(stage);
-        Self { state, summary, needs_attention, is_deployed, fault: if is_deployed { fault(stage) } else { None } }
+        Self {
+            state: overall,
+            summary,
+            needs_attention,
+            is_deployed,
+            fault: if is_deployed { fault(stage) } else { None },
+        }
     }
 
     /// Returns whether the Stage needs attention for another reason than a hotfix.
@@ -85,9 +91,9 @@ impl StageState {
 }
 
 fn of_cells(stage: &Stage) -> (State, &'static str) {
-    let state =
+    let worst =
         if cells::edit(stage).is_some() { State::Hotfix } else { cells::worst(&cells::of(stage, &Ledger::of(stage))) };
-    let summary = match state {
+    let summary = match worst {
         State::Running => "Serving",
         State::Empty => "Empty",
         State::Hotfix => "Hotfix in git",
@@ -102,7 +108,7 @@ fn of_cells(stage: &Stage) -> (State, &'static str) {
         State::NotReady => "Not ready",
         State::Failed => "Release failed",
     };
-    (state, summary)
+    (worst, summary)
 }
 
 /// Returns the state of a Stage that is not released through git. The first rule that fits decides.

@@ -30,10 +30,10 @@ impl Outcomes {
     /// Remembers what `stage` shows now, and returns what is new, each with its vector. A cause precedes its effects.
     pub(super) fn update(&mut self, stage: &Stage) -> Vec<(String, ChangeKind)> {
         let ledger = Ledger::of(stage);
-        let state = StageState::of(stage);
+        let current = StageState::of(stage);
         let now = Self {
-            released: released(stage, state).or(self.released.clone()),
-            failed: failed(stage, &ledger, state),
+            released: released(stage, current).or(self.released.clone()),
+            failed: failed(stage, &ledger, current),
             rolled_back: rolled_back(stage, &ledger),
             ledger,
         };
@@ -65,15 +65,15 @@ impl Outcomes {
     }
 }
 
-fn released(stage: &Stage, state: StageState) -> Option<String> {
-    let vector = if state.is_deployed { &stage.active()?.vector } else { &stage.spec.vector };
+fn released(stage: &Stage, current: StageState) -> Option<String> {
+    let vector = if current.is_deployed { &stage.active()?.vector } else { &stage.spec.vector };
     (!vector.is_empty()).then(|| vector.clone())
 }
 
-fn failed(stage: &Stage, ledger: &Ledger, state: StageState) -> BTreeMap<String, String> {
+fn failed(stage: &Stage, ledger: &Ledger, current: StageState) -> BTreeMap<String, String> {
     let mut failed = BTreeMap::new();
     // Through git, the vector that has failed need not be the one that the Stage asks for, and the ledger names it.
-    if state.state == State::Failed && !is_through_git(stage) {
+    if current.state == State::Failed && !is_through_git(stage) {
         let abort = Abort::of(stage, &stage.spec.vector).map(|abort| abort.reason);
         let cause = abort.or_else(|| reported(stage, READY).map(|ready| ready.message.clone()));
         failed.insert(stage.spec.vector.clone(), cause.unwrap_or_default());
