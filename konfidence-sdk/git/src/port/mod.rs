@@ -1,5 +1,7 @@
 //! The port to git repositories and their hosts.
 
+#![cfg_attr(feature = "mock", allow(clippy::used_underscore_binding, reason = "the mock uses every argument"))]
+
 mod clusters;
 mod conformance;
 mod memory;

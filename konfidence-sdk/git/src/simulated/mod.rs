@@ -132,9 +132,8 @@ impl SimulatedApplier {
     /// Makes the pods of a version crash in `stage`, from the next sync on. It fails if the app has no such component.
     pub async fn crash(&self, stage: &str, version: &str) -> Result<(), String> {
         let (component, version) = parse_version(&self.find(stage).await?, version)?;
-        let mut state = self.lock();
-        state.crashes.push(Crash { stage: stage.into(), component, version });
-        state.heads.clear();
+        self.lock().crashes.push(Crash { stage: stage.into(), component, version });
+        self.lock().heads.clear();
         Ok(())
     }
 

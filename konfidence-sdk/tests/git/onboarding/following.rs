@@ -29,7 +29,7 @@ fn news(changes: &mut Changes) -> Vec<String> {
     all
 }
 
-fn vote(team: &Team<'_>, user: &str) -> String {
+fn vote(team: &Team, user: &str) -> String {
     let review = team.review();
     ready(team.project.approve(&review.promotion, &Request::by(user))).unwrap();
     team.wait();
