@@ -67,6 +67,8 @@ fn the_test_answers_the_checks() {
     for (status, version) in [(200, "1.1.0"), (500, "1.0.0")] {
         let check = "{name: smoke, http: {server: cart, path: /health}}";
         let shop = shop(&format!("approval: false, checks: [{check}]"), TAG);
+        shop.answer_checks(|_| Ok(Response::new(200, "")));
+        assert_eq!(prod_after(&shop, 5), "1.0.0");
         shop.answer_checks(move |_| Ok(Response::new(status, "")));
         block_on(shop.commit(DEV, "1.1.0")).unwrap();
         assert_eq!(prod_after(&shop, 10), version);

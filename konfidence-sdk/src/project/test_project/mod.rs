@@ -79,12 +79,16 @@ impl TestProject {
     /// The clock starts on Monday, 4 January 2027, at 10:00 UTC. When this function returns, a few minutes have passed,
     /// and each stage runs the versions in its files.
     ///
+    /// If `file` has checks, those first versions have to pass them too, so the function returns right after the set-up.
+    /// Call [`answer_checks`](Self::answer_checks), and then advance the clock by the checks' duration.
+    ///
     /// # Errors
     /// [`ProjectError::Push`] if `file` has no `apps`, if `konfidence setup` would refuse it, or if an app has to name the
     /// object that applies it.
     pub async fn new(file: &str, files: &[(&str, &str)]) -> Result<Self, ProjectError> {
         let parsed = Apps::parse(file).ok_or_else(|| invalid("konfidence.yaml has no `apps` key; add one".into()))?;
         let apps = parsed.map_err(invalid)?;
+        let has_checks = apps.environments.iter().any(|stage| !stage.checks().is_empty());
         let clock = ManualClock::new(START);
         let store = MemoryStore::with_clock(clock.clone());
         let mut test = Self::installed(&apps.project.name, &apps.project.installation.0, store, clock);
@@ -95,7 +99,10 @@ impl TestProject {
         let plan = Box::pin(test.project.plan_setup(&test.setup_request(file), &test)).await?;
         Box::pin(test.project.set_up(&plan, &test)).await?;
         test.require_appliers().await?;
-        test.advance(WARM_UP).await?;
+        // Nothing answers the checks yet, so they would fail, and a later release would have no version to go back to.
+        if !has_checks {
+            test.advance(WARM_UP).await?;
+        }
         Ok(test)
     }
 

@@ -167,7 +167,7 @@ impl Broken {
         };
         let collection = self.store.collection::<K>();
         match collection.update(key.namespace(), key.name(), &expected, Scope::Whole, changed) {
-            Ok(_) => Ok(self.store.get(key).await?.unwrap()),
+            Ok(written) => crate::store::memory::read(&written.object),
             // The store converts the error.
             Err(_) => self.store.patch(key, patch).await,
         }
