@@ -7,3 +7,4 @@ mod corpus;
 mod edits;
 mod files;
 mod lines;
+mod risks;
