@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::apps::{APP, InGit};
+use konfidence_sdk_core::internal::marks::apps::{APP, IN_GIT, InGit};
 use konfidence_sdk_core::internal::marks::{GATED, MARK, Marked};
 use konfidence_sdk_core::internal::vector_version::is_called;
+use konfidence_sdk_core::internal::versions::Versions;
 #[cfg(feature = "policy")]
 use konfidence_sdk_core::policy::{Policies, StageName, internal::accept_findings};
 use konfidence_sdk_core::promotion::{Promotions, Refusal, is_version, split_vector};
@@ -231,7 +232,11 @@ impl<'a> Entry<'a> {
             require("policy", stage.is_none_or(|stage| !stage.has(&MARK)), target)?;
         }
         self.require_writable(target).await?;
-        let rollback = request.rollback_to(to);
+        let to = match to {
+            Some(version) => Some(self.with_component(target, version).await),
+            None => None,
+        };
+        let rollback = request.rollback_to(to.as_deref());
         let releases = Releases {
             promotions: &self.promotions(),
             #[cfg(feature = "policy")]
@@ -243,6 +248,17 @@ impl<'a> Entry<'a> {
         #[cfg(all(feature = "git", feature = "policy"))]
         endorsed.warnings.extend(self.others_with_bad_version(&endorsed.promotion).await.unwrap_or_default());
         Ok(endorsed)
+    }
+
+    /// Returns `cart=v1` for the `version` `v1` of an app that has only that component. Any other name stays as it is.
+    async fn with_component(&self, target: &TargetRef, version: &str) -> String {
+        let stage = self.place(&target.landscape, &target.name).await.ok().and_then(|place| place.stage);
+        let app = stage.filter(|stage| stage.has(&IN_GIT));
+        let versions = app.and_then(|stage| Versions::in_name(&stage.spec.vector)).unwrap_or_default();
+        match versions.iter().collect::<Vec<_>>()[..] {
+            [(component, _)] if !version.contains(['=', '/']) => format!("{component}={version}"),
+            _ => version.into(),
+        }
     }
 
     /// Refuses a read-only Stage (V56). One that the user cannot read passes, because the controllers never commit to it anyway.

@@ -22,10 +22,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// - [`ProjectError::Policy`] if the Stage does not exist, if it is already frozen for longer, or if `request` has
     ///   no comment.
-    /// - [`ProjectError::Invalid`] if the freeze would last no time.
+    /// - [`ProjectError::Invalid`] if the freeze would last no time, or if `place` has no name.
     /// - [`ProjectError::Store`] if the user may not write policies. A failed read for the warnings is not an error.
     pub async fn freeze(&self, place: Place<'_>, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
-        Box::pin(self.entry(request.is_dry_run).freeze(&only(place), request)).await
+        Box::pin(self.entry(request.is_dry_run).freeze(&only(place)?, request)).await
     }
 
     /// Freezes all Stages of a Landscape, also those that are created later. Needs the feature `policy`.
@@ -49,7 +49,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Policy`] if the Stage itself is not frozen, and [`ProjectError::Store`] if the user may not
     /// write policies.
     pub async fn unfreeze(&self, place: Place<'_>, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
-        Box::pin(self.end_freeze(&only(place), request)).await
+        Box::pin(self.end_freeze(&only(place)?, request)).await
     }
 
     /// Ends the [freeze of a Landscape](Self::freeze_landscape). Needs the feature `policy`.
@@ -176,8 +176,16 @@ impl Entry<'_> {
     }
 }
 
-fn only(place: Place<'_>) -> PolicyTarget {
-    PolicyTarget::new(place.landscape, vec![place.name.to_owned()])
+fn only(place: Place<'_>) -> Result<PolicyTarget, ProjectError> {
+    // A policy's name for no Stage is that of the whole Landscape's freeze.
+    if place.name.is_empty() {
+        let why = format!(
+            "no Stage or app of {} is named: name one, or use the method for the whole Landscape",
+            place.landscape
+        );
+        return Err(ProjectError::Invalid(why));
+    }
+    Ok(PolicyTarget::new(place.landscape, vec![place.name.to_owned()]))
 }
 
 fn covers(target: &PolicyTarget, stage: &StageName) -> bool {

@@ -29,7 +29,10 @@ pub struct Request {
     pub(super) duration: Option<GoDuration>,
     pub(super) is_dry_run: bool,
     /// Whether the caller only wants to know if the operation is possible, and discards its warnings.
-    #[cfg_attr(not(all(feature = "git", feature = "policy")), allow(dead_code, reason = "only the versions are costly"))]
+    #[cfg_attr(
+        not(all(feature = "git", feature = "policy")),
+        allow(dead_code, reason = "only the versions are costly")
+    )]
     pub(super) is_prediction: bool,
     pub(super) is_unchanged: Arc<dyn Fn(&Snapshot) -> bool + Send + Sync>,
 }

@@ -112,3 +112,21 @@ fn mocks_stand_in_for_the_clock_the_events_and_git() {
     git.expect_head().returning(|_, _| Err(GitError::Unavailable("no route".into())));
     assert!(block_on(git.head(&crate::host::remote(), Duration::ZERO)).is_err());
 }
+
+#[test]
+fn an_empty_name_ends_no_freeze_of_a_whole_landscape() {
+    let shop = shop("", TAG);
+    let request = Request::by("anna").comment("an incident");
+    block_on(shop.project().freeze_landscape("prod", &request)).unwrap();
+    let refusal = block_on(shop.project().unfreeze(Place { name: "", ..PROD }, &request)).unwrap_err();
+    assert!(refusal.to_string().contains("no Stage or app of prod is named"), "{refusal}");
+}
+
+#[test]
+fn a_rollback_takes_the_bare_version_of_an_app() {
+    let shop = shop("approval: false", TAG);
+    block_on(shop.commit(DEV, "1.1.0")).unwrap();
+    assert_eq!(prod_after(&shop, 5), "1.1.0");
+    block_on(shop.project().roll_back(PROD, Some("1.0.0"), &Request::by("anna").comment("errors"))).unwrap();
+    assert_eq!(prod_after(&shop, 1), "1.0.0");
+}
