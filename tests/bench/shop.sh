@@ -42,10 +42,15 @@ prepare() {
     commit search/dev 3.0.0-broken 'search: a new index'
     GIT_AUTHOR_NAME=ben commit ledger/prod 1.0.1 'ledger: round half to even'
     git push -q
-    # Konfidence commits too, so a push may have to be repeated.
-    until git pull -q --rebase && grep -q 17.2 postgres/staging.yaml; do kill -0 $$; sleep 1; done
+    # A database's next major version needs an approval in each stage.
+    until git pull -q --rebase && grep -q 17.2 postgres/staging.yaml; do
+        kill -0 $$
+        "$konfidence" status -n shop | grep -oE 'approve postgres --to (test|staging) .*' | xargs -r "$konfidence" >/dev/null || true
+        sleep 1
+    done
     echo 'sharedBuffers: 2GB' | tee -a postgres/{dev,test,staging}.yaml >/dev/null
     git commit -qam 'postgres: add memory'
+    # Konfidence commits too, so a push may have to be repeated.
     until git pull -q --rebase && git push -q; do kill -0 $$; sleep 1; done
     cd
     until has_settled; do kill -0 $$; sleep 5; done
