@@ -221,7 +221,10 @@ async fn r63_a_namespace_with_a_claim_or_a_secret_stays() {
 #[tokio::test]
 async fn r63_a_namespace_stays_if_its_secrets_may_not_be_listed() {
     let fixture = ready().await;
-    fixture.store.inner().fail_next::<k8s_openapi::api::core::v1::Secret>(Verb::ListLive, Fault::Forbidden);
+    // The decision is made twice, the second time on live reads alone.
+    for _ in 0..2 {
+        fixture.store.inner().fail_next::<k8s_openapi::api::core::v1::Secret>(Verb::ListLive, Fault::Forbidden);
+    }
     assert_namespace_outlasts_its_landscape(fixture, "may not list its Secrets").await;
 }
 
