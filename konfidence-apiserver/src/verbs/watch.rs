@@ -150,8 +150,8 @@ impl Stream {
                 event = self.watch.next() => Some(event?),
                 () = &mut self.end => return None,
                 _ = self.ended.wait_for(|ended| *ended) => return None,
-                // After the branch for events, so that the last events of a removed resource are sent.
-                _ = self.gone.wait_for(Option::is_some) => return None,
+                // Another thread may have written the last events of a removed resource since the first branch looked.
+                _ = self.gone.wait_for(Option::is_some) => Some(self.watch.try_next().transpose()?),
                 _ = tick(self.bookmarks.as_mut()) => None,
             };
             let line = match event {
