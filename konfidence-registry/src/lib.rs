@@ -21,8 +21,6 @@
 
 mod client;
 mod crypto;
-#[cfg(feature = "git")]
-mod git;
 mod helm;
 #[cfg(feature = "docker-login")]
 mod login;
@@ -36,11 +34,11 @@ pub use client::CloudProvider;
 pub use client::tls_config;
 pub use client::{HttpOutgoing, HttpRegistry, NamedServer, Settings, is_link_local};
 pub use crypto::RustCrypto;
-#[cfg(feature = "git")]
-pub use git::GitProgram;
 pub use helm::{HelmError, HelmProgram};
 #[cfg(feature = "docker-login")]
 pub use login::DockerLogin;
+#[doc(hidden)]
+pub use scratch::Scratch;
 
 /// Locks a mutex. No critical section here leaves its value inconsistent if it panics.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

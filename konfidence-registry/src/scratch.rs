@@ -11,7 +11,8 @@ const PREFIX: &str = "konfidence-";
 const MARKER: &str = ".delete-unless-locked";
 
 /// A folder that is deleted when this is dropped, or else by the next process that needs one.
-pub(crate) struct Scratch {
+#[derive(Debug)]
+pub struct Scratch {
     folder: TempDir,
     /// The system releases the lock however the process ends. A process id would not do: in a container it is always 1.
     _lock: Option<File>,
@@ -19,7 +20,7 @@ pub(crate) struct Scratch {
 
 impl Scratch {
     /// Creates a folder for `purpose` in the system's temporary folder.
-    pub(crate) fn new(purpose: &str) -> io::Result<Self> {
+    pub fn new(purpose: &str) -> io::Result<Self> {
         Self::within(&std::env::temp_dir(), purpose)
     }
 
@@ -33,7 +34,8 @@ impl Scratch {
         Ok(Self { folder, _lock: lock })
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    /// Returns the folder.
+    pub fn path(&self) -> &Path {
         self.folder.path()
     }
 }

@@ -36,13 +36,14 @@ const NETWORK: [&str; 11] = [
 const CHOSEN: [&str; 5] = ["axum", "clap", "prometheus-client", "tracing-subscriber", "mimalloc"];
 
 /// The arrows of `docs/architecture.md`: each crate, and those directly below it.
-const ARROWS: [(&str, &[&str]); 8] = [
+const ARROWS: [(&str, &[&str]); 9] = [
     ("konfidence-types", &[]),
     ("konfidence-sdk", &["konfidence-types"]),
     ("konfidence-kube", &["konfidence-sdk"]),
     ("konfidence-apiserver", &["konfidence-sdk"]),
     ("konfidence-registry", &["konfidence-sdk"]),
-    ("konfidence-controllers", &["konfidence-kube", "konfidence-registry", "konfidence-apiserver"]),
+    ("konfidence-git", &["konfidence-registry"]),
+    ("konfidence-controllers", &["konfidence-kube", "konfidence-git", "konfidence-apiserver"]),
     ("konfidence-api", &["konfidence-controllers"]),
     ("konfidence-cli", &["konfidence-controllers", "konfidence-api"]),
 ];

@@ -7,7 +7,7 @@ use konfidence_sdk::project::versions::internal::hide_settled_apps;
 use konfidence_sdk::project::versions::{Cell, Next, Note, Review, Row, State, VersionTable};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
-use konfidence_sdk_core::internal::versions::{abbreviated, tag};
+use konfidence_sdk_core::release::versions::{abbreviated, tag};
 use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
 

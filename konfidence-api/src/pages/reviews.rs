@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use konfidence_sdk::project::versions::{Review, Run};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::VectorPromotion;
-use konfidence_sdk_core::internal::versions::abbreviated;
+use konfidence_sdk_core::release::versions::abbreviated;
 use konfidence_sdk_git::project::internal::{LandscapeStage, review};
 use maud::{Markup, html};
 

@@ -3,7 +3,7 @@
 use konfidence_sdk::policy::{RolloutState, StageGates};
 use konfidence_sdk::project::versions::internal::is_of_app;
 use konfidence_sdk::types::Stage;
-use konfidence_sdk_core::internal::marks::rollbacks::in_git;
+use konfidence_sdk_core::marks::rollbacks::in_git;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 

@@ -14,7 +14,7 @@ pub(crate) mod whole_stage;
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_registry::GitProgram;
+use konfidence_git::GitProgram;
 use konfidence_sdk_core::registry::vector;
 use konfidence_sdk_git::project::internal::prove;
 use konfidence_sdk_git::project::{self, Project, Versions};

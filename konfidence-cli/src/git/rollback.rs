@@ -6,7 +6,7 @@ use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Endorsed;
 use konfidence_sdk::project::versions::internal::{RollbackState, way_on};
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_sdk_core::internal::marks::rollbacks::{in_git, is_on_its_way};
+use konfidence_sdk_core::marks::rollbacks::{in_git, is_on_its_way};
 use konfidence_sdk_core::promotion::{conditions_of, gate_is_open, needs_approval};
 use konfidence_types::condition;
 use konfidence_types::condition_type::READY;

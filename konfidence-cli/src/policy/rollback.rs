@@ -8,7 +8,7 @@ use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::{Endorsed, Place, ProjectError, Request};
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::Key;
-use konfidence_sdk_core::internal::marks::rollbacks::is_on_its_way;
+use konfidence_sdk_core::marks::rollbacks::is_on_its_way;
 use konfidence_sdk_core::policy::{StageName, has_rollout};
 use konfidence_sdk_delivery::remote;
 use konfidence_sdk_git::project::internal::LandscapeStage;

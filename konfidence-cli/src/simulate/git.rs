@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Namespace;
-use konfidence_registry::GitProgram;
+use konfidence_git::GitProgram;
 use konfidence_sdk::clock::SystemClock;
 use konfidence_sdk::git::{Git, Remote};
 use konfidence_sdk_git::project::{Checkout, vector_of};

@@ -4,8 +4,6 @@
 mod client;
 #[cfg(feature = "cloud-identity")]
 mod cloud;
-#[cfg(feature = "git")]
-mod hosts;
 mod outgoing;
 mod quirks;
 mod real;

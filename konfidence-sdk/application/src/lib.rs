@@ -44,7 +44,8 @@ pub use config::Config;
 pub use deploy::{
     ApplicationStore, Applications, LiveError, LiveObjects, LiveRequest, LiveVerb, preview_target, suspend_applications,
 };
-pub use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
+pub use konfidence_sdk_core::deployers::Settings;
+pub use konfidence_sdk_core::deployers::source::VectorSource;
 #[doc(inline)]
 pub use konfidence_sdk_impact::forecast;
 pub use konfidence_sdk_impact::object::{ApplicationError, Object};

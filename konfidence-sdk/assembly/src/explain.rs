@@ -1,6 +1,6 @@
 //! The explanation of a template: the cause of `Ready` with its remedy, its vector and its reservation (A87).
 
-use konfidence_sdk_core::internal::{refresh_template, resume_template};
+use konfidence_sdk_core::kernel::private::{refresh_template, resume_template};
 use konfidence_sdk_core::kernel::{Fact, FactState};
 use konfidence_types::extension::{MODE, Mode};
 use konfidence_types::{Condition, VectorTemplate, VectorTemplateReason as Reason, condition, condition_type};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::is_unverified;
-use konfidence_sdk_core::internal::retried::JobAttempt;
+use konfidence_sdk_core::kernel::retried::JobAttempt;
 use konfidence_sdk_core::kernel::{Reader, Seen};
+use konfidence_sdk_core::release::is_unverified;
 use konfidence_sdk_core::store::{Key, Query, StoreError};
 use konfidence_types::VectorTemplate;
 use kube::core::ResourceExt;

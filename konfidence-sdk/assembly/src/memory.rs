@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::kernel::Written;
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::registry::Digest;
 use konfidence_sdk_core::registry::ocm::Progress;
 use konfidence_types::{Condition, VectorTemplate, annotation, condition, condition_type};

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal;
-use konfidence_sdk_core::internal::OperationError;
-use konfidence_sdk_core::kernel::{Classified, Edited, Judged, RefusalClass};
+use konfidence_sdk_core::kernel::{Classified, Edited, Judged, OperationError, RefusalClass};
 use konfidence_sdk_core::store::{Key, ObjectRef, ObjectStore, StoreError};
 use konfidence_types::{VectorTemplate, annotation};
 use serde_json::json;
@@ -185,7 +183,7 @@ async fn edit<S: ObjectStore<VectorTemplate> + ?Sized>(
     key: &Key<VectorTemplate>,
     judge: impl Fn(&VectorTemplate) -> Result<Judged, Refusal>,
 ) -> Result<Edited<VectorTemplate>, Refusal> {
-    internal::edit(store, key, || Refusal::TemplateNotFound { template: key.clone() }, judge).await
+    konfidence_sdk_core::kernel::edit(store, key, || Refusal::TemplateNotFound { template: key.clone() }, judge).await
 }
 
 fn require_assembled(template: &VectorTemplate) -> Result<(), Refusal> {

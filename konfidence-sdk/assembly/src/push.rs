@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use futures::future::try_join_all;
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::retried::Interrupted;
-use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::kernel::retried::Interrupted;
 use konfidence_sdk_core::registry::cosign::{self, Statement};
 use konfidence_sdk_core::registry::ocm::{self, CopyError, Progress};
 use konfidence_sdk_core::registry::vector::{self, Content, Format, Vector};
 use konfidence_sdk_core::registry::{
     Descriptor, Digest, Location, Logins, Reference, RegistryError, RegistryExt, SigningKey,
 };
+use konfidence_sdk_core::release::vector_version::Version;
 use konfidence_types::VectorTemplateReason as Reason;
 
 use super::checks::Held;

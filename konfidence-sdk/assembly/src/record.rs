@@ -1,7 +1,7 @@
 //! The record: what the controller stores in the annotation `konfidence.cloud/assembly` (A1).
 
-use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::registry::{Digest, Reference, canonical_json};
+use konfidence_sdk_core::release::vector_version::Version;
 use konfidence_types::{VectorTemplate, annotation};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -3,17 +3,21 @@
 //! The domains of promotion, policies and upgrades are here as well. Their operations are methods of
 //! [`Reconciler`](kernel::Reconciler), and Rust allows those only in the crate that declares the type.
 
-#[doc(hidden)]
+// First, because the others use its macro.
 #[macro_use]
-pub mod internal;
+pub mod kernel;
 
 pub mod clock;
 pub mod condition;
+#[cfg(feature = "registry")]
+#[doc(hidden)]
+pub mod deployers;
 pub mod event;
 #[cfg(feature = "registry")]
 pub mod helm;
 pub mod indexes;
-pub mod kernel;
+#[doc(hidden)]
+pub mod marks;
 pub mod naming;
 pub mod outgoing;
 #[cfg(feature = "policy")]
@@ -25,7 +29,9 @@ pub mod registry;
 pub mod release;
 pub mod store;
 pub mod upgrade;
+#[doc(hidden)]
+pub mod workloads;
 
-pub use konfidence_sdk_base::text;
 #[cfg(feature = "registry")]
-pub use konfidence_sdk_base::yaml;
+pub use konfidence_sdk_base::{document, respelling, yaml};
+pub use konfidence_sdk_base::{first_of, list, path, stores, text};

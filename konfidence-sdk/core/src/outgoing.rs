@@ -11,6 +11,12 @@ pub const MAX_BODY: usize = 1 << 20;
 /// Timeout for a whole request, unless it has its own.
 pub const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
+/// Returns whether `host`, which may have a port, is on the loopback interface.
+pub fn is_loopback(host: &str) -> bool {
+    let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+    name == "localhost" || name.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok_and(|it| it.is_loopback())
+}
+
 /// Where a request goes.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -4,8 +4,8 @@
 //! wake the Stage that waits for its name (R4).
 
 use futures::future::BoxFuture;
-use konfidence_sdk_core::internal::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from, is_of_app};
 use konfidence_sdk_core::kernel::{self, Changed, Reader, keys};
+use konfidence_sdk_core::release::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from, is_of_app};
 use konfidence_sdk_core::store::{Index, Key, Namespace, Object, Query, StoreError};
 use konfidence_types::Stage;
 use konfidence_types::delivery::{DeploymentTarget, Endpoint, EndpointSlice, GatewayRef, VectorDeployment, label};

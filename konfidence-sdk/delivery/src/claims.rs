@@ -3,8 +3,8 @@
 //! A Stage's annotation is its claim. Of two claims, the list that has the later one also has the earlier one, so at most
 //! one stage finds a host free.
 
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::Reader;
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::store::{Index, Key, Namespace, ObjectRef, Query, StoreError};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::annotation;

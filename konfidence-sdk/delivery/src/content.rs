@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_core::condition::{cut, foreign};
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_types::RouteRule;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::ActivationReason::{

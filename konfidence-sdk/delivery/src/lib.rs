@@ -26,8 +26,8 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::NoEvents;
-use konfidence_sdk_core::internal::split_vector_id;
 use konfidence_sdk_core::kernel::Reconciler;
+use konfidence_sdk_core::release::ids::split_vector_id;
 
 mod affected;
 mod claims;
@@ -74,7 +74,7 @@ pub const MANAGER: &str = "delivery-controller";
 /// assert_eq!(konfidence_sdk_delivery::vector_id("dev", vector, 1), "dev-454d9sd667v7z");
 /// ```
 pub fn vector_id(stage: &str, vector: &str, generation: i64) -> String {
-    konfidence_sdk_core::internal::vector_id(stage, vector, generation)
+    konfidence_sdk_core::release::ids::vector_id(stage, vector, generation)
 }
 
 /// Returns the name of the Stage that `id` can be a vector id of.

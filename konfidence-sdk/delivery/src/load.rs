@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::stages::{application_target, git_target, targets_of};
-use konfidence_sdk_core::internal::{VECTOR_ID_HASH, split_vector_id};
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::release::ids::{VECTOR_ID_HASH, split_vector_id};
+use konfidence_sdk_core::release::stages::{application_target, git_target, targets_of};
 use konfidence_sdk_core::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
 use konfidence_types::Stage;
 use konfidence_types::cluster::CLUSTER;

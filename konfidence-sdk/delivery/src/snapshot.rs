@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::wanted_generation;
 use konfidence_sdk_core::kernel::{Seen, controller_of, is_controlled_by};
+use konfidence_sdk_core::marks::wanted_generation;
 use konfidence_sdk_core::store::{Listed, Namespace, Object, ObjectRef};
 use konfidence_types::delivery::condition_type::{IMPACT, VECTOR_DEPLOYED};
 use konfidence_types::delivery::{

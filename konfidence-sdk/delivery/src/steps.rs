@@ -4,8 +4,8 @@ use std::fmt;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::condition::Moves;
-use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK};
 use konfidence_sdk_core::kernel::{self, Guard, NoteStyle, OnFailure, WriteId};
+use konfidence_sdk_core::marks::{ABORTED, ALLOWANCE, MARK};
 use konfidence_sdk_core::store::{Key, Object, Version};
 use konfidence_types::Stage;
 use konfidence_types::delivery::{ActivationPhase, VectorDeployment, annotation};

@@ -2,7 +2,7 @@
 
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::internal::deployers::workload::Tool;
+use konfidence_sdk_core::deployers::workload::Tool;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use konfidence_sdk_core::kernel::{self, CacheScope, Changed, KindUse, KindVisitor, keys};
 use konfidence_sdk_core::store::{Index, Key, Namespace, Object, Query, StoreError};

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
+use konfidence_sdk_core::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::registry::Reference;
 use konfidence_sdk_core::registry::vector::{self, Content};
 use konfidence_sdk_core::store::Key;

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::event::Event;
-use konfidence_sdk_core::internal::retried::RetriedJob;
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, Report, domain_store,
 };

@@ -1,6 +1,6 @@
 //! Explanation of a VectorDeployment: its template, each of its objects, and the next step.
 
-use konfidence_sdk_core::internal::deployers::readiness::Readiness;
+use konfidence_sdk_core::deployers::readiness::Readiness;
 use konfidence_sdk_core::kernel::FactState::{self, Blocked, Done, Failed, Note, Waiting};
 use konfidence_sdk_core::kernel::{Explain, Fact, Facts, Plan, Task};
 use konfidence_sdk_core::store::ObjectRef;

@@ -29,9 +29,9 @@ mod tests;
 #[doc(hidden)]
 pub use components::ReadVector;
 pub use domain::DeployerStore;
-pub use konfidence_sdk_core::internal::deployers::Settings;
-pub use konfidence_sdk_core::internal::deployers::source::VectorSource;
-pub use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
+pub use konfidence_sdk_core::deployers::Settings;
+pub use konfidence_sdk_core::deployers::source::VectorSource;
+pub use konfidence_sdk_core::deployers::workload::WorkloadKind;
 #[doc(hidden)]
 pub use memory::Memory;
 #[doc(hidden)]

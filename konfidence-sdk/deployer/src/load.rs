@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::internal::deployers::{Verdict, workload};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::retried::RetriedJob;
-use konfidence_sdk_core::internal::split_vector_id;
+use konfidence_sdk_core::deployers::{Verdict, workload};
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::registry::Reference;
+use konfidence_sdk_core::release::ids::split_vector_id;
 use konfidence_sdk_core::store::{Key, Listed, Namespace, Query, StoreError};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{ASSISTED_TYPE, DeploymentTarget, VectorDeployment};

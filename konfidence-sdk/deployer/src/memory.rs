@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::deployers::readiness::Readiness;
+use konfidence_sdk_core::deployers::{STYLE, write_id};
 use konfidence_sdk_core::event::{Event, Severity};
-use konfidence_sdk_core::internal::deployers::readiness::Readiness;
-use konfidence_sdk_core::internal::deployers::{STYLE, write_id};
-use konfidence_sdk_core::internal::retried::RetriedJob;
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{RefusedWrites, Report, Task, WriteId};
 use konfidence_sdk_core::registry::vector::Content;
 use konfidence_sdk_core::store::ObjectRef;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::split_vector_id;
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_sdk_core::registry::vector::{Config, Content};
+use konfidence_sdk_core::release::ids::split_vector_id;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::deployer::DeployerReason::{ComponentNotFound, InvalidVector};
 use konfidence_types::deployer::Workload;

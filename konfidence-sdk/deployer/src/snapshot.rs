@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::internal::deployers::readiness::Readiness;
-use konfidence_sdk_core::internal::deployers::{Verdict, workload};
-use konfidence_sdk_core::internal::retried::JobAttempt;
+use konfidence_sdk_core::deployers::readiness::Readiness;
+use konfidence_sdk_core::deployers::{Verdict, workload};
 use konfidence_sdk_core::kernel::Seen;
+use konfidence_sdk_core::kernel::retried::JobAttempt;
 use konfidence_sdk_core::registry::vector::Content;
 use konfidence_sdk_core::store::{Key, ObjectRef};
 use konfidence_types::Conditions;

@@ -1,7 +1,7 @@
 //! The fields of Flux's and Argo CD's specs that the deployer adds to a template (R92 to R94).
 
-use konfidence_sdk_core::internal::deployers::readiness::is_ready_in_flux;
-pub(super) use konfidence_sdk_core::internal::deployers::spec::{is_suspended, repaired, without_suspension};
+use konfidence_sdk_core::deployers::readiness::is_ready_in_flux;
+pub(super) use konfidence_sdk_core::deployers::spec::{is_suspended, repaired, without_suspension};
 use konfidence_sdk_core::registry::Digest;
 use konfidence_types::deployer::Workload;
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use konfidence_sdk_core::deployers::{REPORT_REFUSAL, STYLE, version_of_record, workload};
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, STYLE, version_of_record, workload};
 use konfidence_sdk_core::kernel::{self, Guard, Notes};
 use konfidence_sdk_core::store::{Key, ObjectRef};
 use konfidence_types::delivery::VectorDeployment;

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::workload;
+use konfidence_sdk_core::deployers::workload;
 use konfidence_sdk_core::kernel::controller_reference;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::deployer::{MAX_OBJECTS, TEMPLATE_KEY, TEMPLATE_LABEL, Workload};

@@ -1,7 +1,8 @@
 //! What a target may name, and what the cluster's admin allows it (V10).
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::{is_loopback, value_of};
+use konfidence_sdk_core::outgoing::is_loopback;
+use konfidence_sdk_core::registry::value_of;
 use konfidence_types::git::{GitAccess, GitField, GitTarget};
 
 use crate::fault::Fault;

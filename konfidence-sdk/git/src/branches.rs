@@ -1,6 +1,6 @@
 //! The name of a pull request's branch. It says whose that is and what it does, even if the record of it is lost (V84).
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_core::naming::fnv;
 use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};

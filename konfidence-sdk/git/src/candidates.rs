@@ -1,14 +1,14 @@
 //! The facts about a candidate that only this domain asks for. The core's `eligibility` decides on them.
 
 use konfidence_sdk_base::images::risk_of_tags;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::named::is_same_version;
-use konfidence_sdk_core::internal::versions::{Change, tag};
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::rollbacks::Rollback;
+use konfidence_sdk_core::marks::version_history::VersionHistory;
 use konfidence_sdk_core::release::eligibility::{
     Candidate, Danger, Histories, Origin, Place, Purpose, SourceHealth, Wait,
 };
+use konfidence_sdk_core::release::named::is_same_version;
+use konfidence_sdk_core::release::versions::{Change, tag};
 use konfidence_types::condition_type::READY;
 use konfidence_types::{Condition, Stage, condition};
 use kube::Resource;

@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures::FutureExt;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::retried::RetriedJob;
-use konfidence_sdk_core::internal::stages::{git_target, is_of_app};
 use konfidence_sdk_core::kernel::ApiVerb::{Get, List, Patch};
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, NoCheck, Plan, domain_store,
     keys,
 };
+use konfidence_sdk_core::release::stages::{git_target, is_of_app};
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};

@@ -1,6 +1,6 @@
 //! Why a stage's place in git cannot be read or written. Each message has its remedy.
 
-use konfidence_sdk_core::internal::retried::Interrupted;
+use konfidence_sdk_core::kernel::retried::Interrupted;
 use konfidence_types::git::GIT_ACCESS;
 
 use crate::GitError;

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::stages::recorded_namespace;
 use konfidence_sdk_core::kernel::Reader;
+use konfidence_sdk_core::release::stages::recorded_namespace;
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
 use konfidence_types::git::{GIT_ACCESS, GitAccess, GitTarget};
 use konfidence_types::{Landscape, label};

@@ -75,8 +75,8 @@ pub use all_pull_requests::AllPullRequests;
 pub use domain::{Action, ClusterStore, GitStore};
 #[doc(hidden)]
 pub use domain::{Effect, Memory};
-pub use konfidence_sdk_core::internal::deployers::Settings;
-pub use konfidence_sdk_core::internal::deployers::source::VectorSource;
+pub use konfidence_sdk_core::deployers::Settings;
+pub use konfidence_sdk_core::deployers::source::VectorSource;
 #[doc(hidden)]
 pub use load::Snapshot;
 pub use new_apps::{NewApps, NewAppsStore};

@@ -1,8 +1,8 @@
 //! What the stored objects show to an operator's monitoring (V81 to V83).
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-pub use konfidence_sdk_core::internal::marks::outages::Cause as OutageCause;
-use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
+use konfidence_sdk_core::marks::ledger::Ledger;
+pub use konfidence_sdk_core::marks::outages::Cause as OutageCause;
+use konfidence_sdk_core::marks::rollbacks::Rollback;
 use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;
 

@@ -8,10 +8,10 @@ use std::fmt;
 
 use futures::future::join_all;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
-use konfidence_sdk_core::internal::versions::{VERSIONS, tag};
+use konfidence_sdk_core::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
+use konfidence_sdk_core::release::versions::{VERSIONS, tag};
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET};
-use konfidence_sdk_core::internal::stages::recorded_namespace;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Get, Patch};
 use konfidence_sdk_core::kernel::{
     CheckResult, Decision, Domain, DomainKey, Facts, Keys, KindUse, KindVisitor, NoEffect, Plan, Reader, Seen, Step,
     Write, domain_store, keys,
 };
+use konfidence_sdk_core::release::stages::recorded_namespace;
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
 use konfidence_types::history::{StageHistory, StageHistorySpec};
 use konfidence_types::pipeline::{Preparation, Serving};

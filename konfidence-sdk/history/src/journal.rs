@@ -1,7 +1,7 @@
 //! What the journal of a Stage adds to its history (H9). Replaying it again changes nothing.
 
-use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, includes};
-use konfidence_sdk_core::internal::marks::{Acceptance, Marked};
+use konfidence_sdk_core::marks::journal::{Decision, JOURNAL, includes};
+use konfidence_sdk_core::marks::{Acceptance, Marked};
 use konfidence_types::history::{ApprovalComment, Lift, Release, ReleaseOverride};
 use konfidence_types::{Stage, Time};
 

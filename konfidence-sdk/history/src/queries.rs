@@ -1,7 +1,7 @@
 //! Questions about a list of releases, which is newest first.
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::versions::VERSIONS;
+use konfidence_sdk_core::release::versions::VERSIONS;
 use konfidence_types::Time;
 use konfidence_types::history::{Release, Totals};
 

@@ -6,17 +6,17 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
-use konfidence_sdk_core::internal::marks::holds::is_renewal;
-use konfidence_sdk_core::internal::marks::journal::aborted_at;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::{
+use konfidence_sdk_core::kernel::Seen;
+use konfidence_sdk_core::kernel::private::not_live;
+use konfidence_sdk_core::marks::holds::is_renewal;
+use konfidence_sdk_core::marks::journal::aborted_at;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::{
     Abort, CLEARANCE, Marked, REASON, REQUESTED_BY, ROLLBACK, generation, is_active, vector_history,
 };
-use konfidence_sdk_core::internal::not_live;
-use konfidence_sdk_core::internal::stages::namespace_of;
-use konfidence_sdk_core::internal::vector_version::Version;
-use konfidence_sdk_core::internal::versions::{committed_changes, title};
-use konfidence_sdk_core::kernel::Seen;
+use konfidence_sdk_core::release::stages::namespace_of;
+use konfidence_sdk_core::release::vector_version::Version;
+use konfidence_sdk_core::release::versions::{committed_changes, title};
 use konfidence_sdk_core::release::way_back::is_earlier;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
 use konfidence_types::delivery::ActiveVector;

@@ -3,8 +3,8 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::{Moves, to_the_second};
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::{BackOff, Decision, Facts, LiveChecks, NoteStyle, Notes, Plan, Step, Write};
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::outgoing::Response;
 use konfidence_types::Time;

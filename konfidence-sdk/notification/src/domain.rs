@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::indexes::LANDSCAPES_BY_NAMESPACE;
-use konfidence_sdk_core::internal::retried::{Interrupted, JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::ApiVerb::Get;
+use konfidence_sdk_core::kernel::retried::{Interrupted, JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, Reader, domain_store, keys,
 };

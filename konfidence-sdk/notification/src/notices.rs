@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::cut;
-use konfidence_sdk_core::internal::first_of;
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL};
-use konfidence_sdk_core::internal::marks::ledger::{AwaitedMerge, Ledger};
-use konfidence_sdk_core::internal::marks::{
+use konfidence_sdk_core::first_of;
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::marks::journal::{Decision, JOURNAL};
+use konfidence_sdk_core::marks::ledger::{AwaitedMerge, Ledger};
+use konfidence_sdk_core::marks::{
     ALLOWANCE, Abort, Marked, REASON, REQUESTED_BY, ROLLBACK, awaits_source, has_application,
 };
-use konfidence_sdk_core::internal::stages::namespace_of;
-use konfidence_sdk_core::internal::versions::{Versions, committed_changes, in_words, title};
 use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::release::stages::namespace_of;
+use konfidence_sdk_core::release::versions::{Versions, committed_changes, in_words, title};
 use konfidence_sdk_core::store::{Index, Key, Object, ObjectStore, Query, StoreError};
 use konfidence_sdk_core::text::OneLine;
 use konfidence_types::cluster::{CONNECTED, HELD};
@@ -26,7 +26,8 @@ use konfidence_types::notification::Occasion::{
     Aborted, Failed, NeedsApproval, Overridden, Recovered, RolledBack, Serves,
 };
 use konfidence_types::notification::{Notice, Notifier, Occasion};
-use konfidence_types::pipeline::{Order, Preparation, Product, QueuedReason, Serving, condition_type::QUEUED};
+use konfidence_types::pipeline::condition_type::QUEUED;
+use konfidence_types::pipeline::{Order, Preparation, Product, QueuedReason, Serving};
 use konfidence_types::policy::{GateRecord, StagePolicy};
 use konfidence_types::upgrade::{RunState, UpgradeRun};
 use konfidence_types::{
@@ -558,7 +559,7 @@ fn with_request(change: &str, by: &str, reason: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use konfidence_sdk_core::internal::marks::apps::IN_GIT;
+    use konfidence_sdk_core::marks::apps::IN_GIT;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::marks::outages::{Outage, SETTLING};
+use konfidence_sdk_core::marks::outages::{Outage, SETTLING};
 
 /// Joins the outages that Stages have recorded for one repository, and returns the last one with the names of its Stages.
 pub(super) fn last<'a>(mut recorded: Vec<(&'a str, &Outage)>) -> Option<(Outage, Vec<&'a str>)> {
@@ -24,7 +24,7 @@ pub(super) fn times(outage: &Outage) -> [Option<Timestamp>; 2] {
 
 #[cfg(test)]
 mod tests {
-    use konfidence_sdk_core::internal::marks::outages::Cause;
+    use konfidence_sdk_core::marks::outages::Cause;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::{GATED, Marked};
+use konfidence_sdk_core::marks::{GATED, Marked};
 use konfidence_types::VectorPromotion;
 use konfidence_types::policy::{Approvals, GateRecord, RecordType, StagePolicy};
 use kube::ResourceExt;

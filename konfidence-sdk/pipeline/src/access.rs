@@ -6,9 +6,10 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::value_of;
 use konfidence_sdk_core::kernel::{Reader, Seen};
-use konfidence_sdk_core::registry::{Failure, HostPolicy, Keyring, Location, Logins, RegistryError, Repository};
+use konfidence_sdk_core::registry::{
+    Failure, HostPolicy, Keyring, Location, Logins, RegistryError, Repository, value_of,
+};
 use konfidence_sdk_core::store::{Key, StoreError};
 use konfidence_types::pipeline::{AccessReason, NameRef, Registry, Scheme};
 use kube::core::ResourceExt;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::Moves;
-use konfidence_sdk_core::internal::retried::{Interrupted, JobAttempt, RetriedJob};
+use konfidence_sdk_core::kernel::retried::{Interrupted, JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::{BackOff, Background, DomainKey, NoteStyle, Notes};
 use konfidence_sdk_core::registry::Failure;
 use konfidence_types::pipeline::AccessReason;

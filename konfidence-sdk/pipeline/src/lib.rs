@@ -53,7 +53,7 @@ pub use access::DEFAULT_REGISTRY;
 pub use keys::{KITCHEN, SIGNING_SECRET};
 pub use konfidence_sdk_core::helm::{Helm, Release};
 #[doc(hidden)]
-pub use konfidence_sdk_core::internal::respelling::in_standard_yaml;
+pub use konfidence_sdk_core::respelling::in_standard_yaml;
 pub use operations::{
     Deployment, History, Link, Promoted, RecordCheck, RecordKind, RecordState, Refusal, Subject, Unchanged, User,
     Verifier, create_order, edit_order, history, kitchen_keys, promote, vote, withdraw,

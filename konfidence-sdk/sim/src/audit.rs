@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::SystemClock;
-use konfidence_sdk_core::internal::simulated;
+use konfidence_sdk_core::kernel::simulated;
 use konfidence_sdk_core::store::engine::{Collector, Engine, Options};
 use konfidence_sdk_core::store::{Key, MemoryStore};
 use konfidence_types::{VectorPromotionConfig, catalogue};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::versions::{Versions, tag};
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::release::versions::{Versions, tag};
 
 use super::{Project, ProjectError, ReleaseStore};
 

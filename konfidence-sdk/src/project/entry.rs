@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::apps::{APP, IN_GIT, InGit};
-use konfidence_sdk_core::internal::marks::{GATED, MARK, Marked};
-use konfidence_sdk_core::internal::vector_version::is_called;
-use konfidence_sdk_core::internal::versions::Versions;
+use konfidence_sdk_core::marks::apps::{APP, IN_GIT, InGit};
+use konfidence_sdk_core::marks::{GATED, MARK, Marked};
 #[cfg(feature = "policy")]
 use konfidence_sdk_core::policy::{Policies, StageName, internal::accept_findings};
 use konfidence_sdk_core::promotion::{Promotions, Refusal, is_version, split_vector};
+use konfidence_sdk_core::release::vector_version::is_called;
+use konfidence_sdk_core::release::versions::Versions;
 use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 
 use super::guards::{Risk, require};

@@ -1,7 +1,7 @@
 //! The operations of a [`Project`] that write a policy: freeze, unfreeze and lift.
 
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::marks::apps::InGit;
+use konfidence_sdk_core::marks::apps::InGit;
 use konfidence_sdk_core::policy::{GateKind, StageName};
 use konfidence_types::GoDuration;
 use konfidence_types::policy::{PolicyTarget, StagePolicy};

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::indexes::CONFIGS_BY_TARGET;
-#[cfg(feature = "git")]
-use konfidence_sdk_core::internal::marks::{Marked, apps::IN_GIT};
 use konfidence_sdk_core::policy::{CheckReport, OverrideFor, StageName};
 use konfidence_sdk_core::promotion::{Refusal, is_version};
 use konfidence_types::policy::GateRecord;
 use konfidence_types::{GoDuration, VectorPromotion, VectorPromotionConfig};
+#[cfg(feature = "git")]
+use {konfidence_sdk_core::marks::Marked, konfidence_sdk_core::marks::apps::IN_GIT};
 
 use super::entry::Entry;
 use super::{Place, Project, ProjectError, Recorded, ReleaseStore, Request};

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::holds::OFFER;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::rollbacks::is_rollback;
-use konfidence_sdk_core::internal::marks::{
+use konfidence_sdk_core::marks::holds::OFFER;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::rollbacks::is_rollback;
+use konfidence_sdk_core::marks::{
     Marked, ROLLBACK, has_application, has_withdrawn, is_active, is_rolled_back, vector_history,
 };
-use konfidence_sdk_core::internal::stages::{namespace_of, targets_of};
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_sdk_core::release::deployed;
 use konfidence_sdk_core::release::eligibility::{FAILING, consent};
+use konfidence_sdk_core::release::stages::{namespace_of, targets_of};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_TYPE, RECORD_TAGS};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::stages::namespace_of;
 #[cfg(feature = "policy")]
 use konfidence_sdk_core::policy::{StageGates, StageName};
 use konfidence_sdk_core::promotion::{ResolvedVector, StageNamespaces};
+use konfidence_sdk_core::release::stages::namespace_of;
 use konfidence_types::{Stage, TargetRef};
 
 use super::{Place, Project, ProjectError, ProjectStore, ReleaseStore, Request};

@@ -7,8 +7,8 @@ use konfidence_types::policy::Author;
 use konfidence_types::{TargetRef, VectorPromotion};
 #[cfg(feature = "policy")]
 use {
-    konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_FROM,
-    konfidence_sdk_core::internal::marks::{GATED, Marked},
+    konfidence_sdk_core::marks::rollbacks::ROLLBACK_FROM,
+    konfidence_sdk_core::marks::{GATED, Marked},
     konfidence_sdk_core::policy::internal::cast_vote,
     konfidence_sdk_core::policy::{GateState, MAX_OVERRIDE, OverrideFor, Policies, StageName},
     kube::ResourceExt,

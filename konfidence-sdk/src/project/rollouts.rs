@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::{Marked, is_active, ledger::Ledger, rollbacks::ROLLBACK_STARTED};
-use konfidence_sdk_core::internal::vector_version::is_called;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::rollbacks::ROLLBACK_STARTED;
+use konfidence_sdk_core::marks::{Marked, is_active};
 use konfidence_sdk_core::policy::StageName;
 use konfidence_sdk_core::release::eligibility::consent::version_of;
+use konfidence_sdk_core::release::vector_version::is_called;
 use konfidence_types::delivery::ReleaseStep;
 use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
 use konfidence_types::policy::GateRecord;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_types::Landscape;
 use kube::ResourceExt;
 use serde::Serialize;

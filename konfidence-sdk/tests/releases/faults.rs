@@ -2,7 +2,7 @@
 
 use konfidence_sdk::promotion::{Asked, RollbackRequest};
 use konfidence_sdk::store::{Object, StaleStore};
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_core::policy::{self, Policies};
 use konfidence_sdk_delivery::{self as delivery, Delivery};
 use konfidence_sdk_sim::internal::Random;

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use konfidence_sdk::delivery::vector_id;
 use konfidence_sdk::kernel::{Domain, Observer, Report, Task};
 use konfidence_sdk::store::{MemoryStore, Object};
-use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK, RETURNED};
+use konfidence_sdk_core::marks::{ABORTED, ALLOWANCE, MARK, RETURNED};
 use konfidence_sdk_sim::internal::fixture::items;
 use konfidence_types::cluster::Anchor;
 use konfidence_types::delivery::{VectorActivation, VectorDeployment};

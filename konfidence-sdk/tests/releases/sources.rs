@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::project::{Place, Project, Request};
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::Random;
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{DeploymentTarget, EndpointSlice, VectorDeployment};

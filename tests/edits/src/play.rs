@@ -5,7 +5,7 @@ mod incidents;
 use std::collections::BTreeSet;
 use std::fmt;
 
-use konfidence_sdk_core::internal::marks::ABORTED;
+use konfidence_sdk_core::marks::ABORTED;
 use konfidence_sdk_sim::internal::fixture::{condition_of, describe, items, text};
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::read_sources;
 use crate::{TaskResult, pattern};
 
-const CRATES: [&str; 7] = ["api", "cli", "controllers", "kube", "registry", "sdk", "types"];
+const CRATES: [&str; 8] = ["api", "cli", "controllers", "git", "kube", "registry", "sdk", "types"];
 
 /// The files that may, each with its number of such places.
 const EXCEPTIONS: [(&str, usize); 16] = [

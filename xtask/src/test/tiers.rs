@@ -89,9 +89,9 @@ pub(super) const TIERS: &[Row] = {
         // The other tests of its module run it as their child process.
         row("konfidence-registry", "registry", "cloud::pod", Inner),
         // It needs a token for a real host.
-        row("konfidence-registry", "registry", "hosts::given_host", Tool),
-        row("konfidence-registry", "registry", "hosts::published_description", piece(Git, "hosts")),
-        row("konfidence-registry", "registry", "hosts::real_gitea", piece(Git, "hosts")),
+        row("konfidence-git", "adapter", "hosts::given_host", Tool),
+        row("konfidence-git", "adapter", "hosts::published_description", piece(Git, "hosts")),
+        row("konfidence-git", "adapter", "hosts::real_gitea", piece(Git, "hosts")),
         row("konfidence-cli", "cli", "git::a_protected_branch", piece(Git, "hosts")),
         row("konfidence-cli", "cli", "git::an_operator", piece(Git, "operator")),
 

@@ -7,8 +7,8 @@ mod retry_after;
 use std::sync::Arc;
 use std::time::Duration;
 
+use konfidence_git::GitProgram;
 use konfidence_kube::process::Controller;
-use konfidence_registry::GitProgram;
 use konfidence_sdk::kernel::{ApiVerb, Permission};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::types::delivery::VectorActivation;

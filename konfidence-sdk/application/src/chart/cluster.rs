@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use konfidence_sdk_core::helm::Release;
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use serde_json::Value;
 
 use super::Package;

@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use serde_json::{Map, Value, json};
 
 use super::values::{of_stage, set};
 use crate::config::{Config, FromCi, Stage, pieces};
 use crate::format::SecretKey;
-use crate::object::ApplicationError;
 use crate::object::json::{leaves, path_of, spelling, with_positions};
-use crate::object::{Kind, guess};
+use crate::object::{ApplicationError, Kind, guess};
 use crate::stage::RenderedStage;
 
 /// Maximum number of values that a message names.

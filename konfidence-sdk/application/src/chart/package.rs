@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use flate2::Compression;
-use konfidence_sdk_core::internal::archive::{self, Owner};
 use konfidence_sdk_core::registry::Bytes;
+use konfidence_sdk_core::registry::archive::{self, Owner};
 use regex::Regex;
 use serde_json::Value;
 

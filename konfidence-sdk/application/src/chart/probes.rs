@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::helm::Release;
-use konfidence_sdk_core::internal::first_of;
 
 use super::Package;
 use super::cluster::fits;

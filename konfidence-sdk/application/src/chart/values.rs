@@ -1,7 +1,7 @@
 //! The values of a chart in one stage, merged as Helm merges them.
 
 use konfidence_sdk_core::helm::Release;
-use konfidence_sdk_core::internal::path::{self, Segment};
+use konfidence_sdk_core::path::{self, Segment};
 use konfidence_sdk_core::yaml;
 use serde_json::{Map, Value, json};
 

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::marker::PhantomData;
 
-pub(super) use konfidence_sdk_core::internal::document::{read_names, read_stages};
+pub(super) use konfidence_sdk_core::document::{read_names, read_stages};
 use schemars::JsonSchema;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::path;
 use konfidence_sdk_core::naming::check_object_name;
+use konfidence_sdk_core::path;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

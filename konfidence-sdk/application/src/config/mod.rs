@@ -9,9 +9,11 @@ mod namespaces;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use konfidence_sdk_core::internal::document;
+use konfidence_sdk_core::document;
 use konfidence_sdk_core::naming::{check_cluster_name, check_namespace_name, check_object_name};
 use konfidence_sdk_core::registry::Reference;
+use konfidence_sdk_impact::object::ApplicationError;
+use konfidence_sdk_impact::rules::Rule;
 use konfidence_types::delivery::RegistryLogin;
 use konfidence_types::{GoDuration, MAX_LANDSCAPE_NAME};
 use schemars::JsonSchema;
@@ -27,8 +29,6 @@ pub(crate) use self::from_ci::{Piece, WATCHED_BY_FLUX, pieces};
 pub(crate) use self::lines::PUSHER;
 pub use self::lines::{TEMPLATE, is_template_of_pushes, template_of};
 use crate::format::SecretKey;
-use konfidence_sdk_impact::object::ApplicationError;
-use konfidence_sdk_impact::rules::Rule;
 
 /// The name of the file.
 pub const FILE: &str = "konfidence.yaml";
@@ -99,7 +99,7 @@ pub struct Config {
     /// How long each migration and the update may take, from `10s` to `24h`. Absent: `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
-    #[serde(deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
+    #[serde(deserialize_with = "konfidence_sdk_core::clock::durations::read_or_null")]
     pub timeout: Option<GoDuration>,
     /// Whether Flux undoes changes by hand within ten minutes. With `false`, they stay until the next release. Absent: `true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,10 +2,10 @@
 
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::internal::deployers::workload::Tool;
-use konfidence_sdk_core::internal::stages::{APPLIED_FROM, application_target, applied_from};
+use konfidence_sdk_core::deployers::workload::Tool;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use konfidence_sdk_core::kernel::{self, CacheScope, Changed, KindUse, KindVisitor};
+use konfidence_sdk_core::release::stages::{APPLIED_FROM, application_target, applied_from};
 use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError};
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::delivery::label::STAGE_NAME;

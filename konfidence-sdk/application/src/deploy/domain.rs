@@ -1,9 +1,9 @@
 //! The domain as the kernel drives it.
 
 use jiff::Timestamp;
+use konfidence_sdk_core::deployers::write_id;
 use konfidence_sdk_core::event::Event;
-use konfidence_sdk_core::internal::deployers::write_id;
-use konfidence_sdk_core::internal::retried::RetriedJob;
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, Report, Task,
 };

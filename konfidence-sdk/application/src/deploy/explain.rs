@@ -1,9 +1,9 @@
 //! Explanation of an application: its objects of Flux, and what it has left behind. Delivery explains what its Stage waits for.
 
-use konfidence_sdk_core::internal::deployers::workload;
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::deployers::workload;
 use konfidence_sdk_core::kernel::FactState::{Done, Failed, Note, Waiting};
 use konfidence_sdk_core::kernel::{Explain, Fact, Facts, Plan};
+use konfidence_sdk_core::list;
 use konfidence_sdk_core::store::ObjectRef;
 
 use super::Applications;

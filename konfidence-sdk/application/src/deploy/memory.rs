@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::retried::RetriedJob;
+use konfidence_sdk_core::kernel::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{RefusedWrites, WriteId};
 
 use super::inspection::Inspection;

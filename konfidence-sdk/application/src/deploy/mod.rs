@@ -47,7 +47,8 @@ mod store;
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
+use konfidence_sdk_core::deployers::Settings;
+use konfidence_sdk_core::deployers::source::VectorSource;
 use konfidence_sdk_core::kernel::Background;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::Stage;

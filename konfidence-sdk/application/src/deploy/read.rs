@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::deployers::source::{VectorSource, open};
+use konfidence_sdk_core::list;
 use konfidence_sdk_core::registry::{Failure, Reference, RegistryError, vector};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::Stage;

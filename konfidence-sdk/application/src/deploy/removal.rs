@@ -1,7 +1,7 @@
 //! What precedes the removal of Konfidence from a cluster (D288).
 
-use konfidence_sdk_core::internal::deployers::spec;
-use konfidence_sdk_core::internal::deployers::workload::Tool;
+use konfidence_sdk_core::deployers::spec;
+use konfidence_sdk_core::deployers::workload::Tool;
 use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Query, StoreError};
 use konfidence_types::deployer::{APPLICATION_OBJECT, HelmRelease, Kustomization, Workload};
 

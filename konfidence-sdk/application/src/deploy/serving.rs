@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::pods::cause;
-use konfidence_sdk_core::internal::workloads;
+use konfidence_sdk_core::workloads;
+use konfidence_sdk_core::workloads::pods::cause;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::Value;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
-use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, version_of_record};
-use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED, ALLOWANCE, MARK};
+use konfidence_sdk_core::deployers::workload::WorkloadKind;
+use konfidence_sdk_core::deployers::{REPORT_REFUSAL, version_of_record};
 use konfidence_sdk_core::kernel::{self, Guard};
+use konfidence_sdk_core::marks::{ABORTED, ACCEPTED, ALLOWANCE, MARK};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::Stage;
 use serde_json::{Value, json};

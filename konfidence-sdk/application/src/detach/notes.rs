@@ -1,15 +1,14 @@
 //! When a stage cannot be detached, and what a user has to know before it is.
 
-use konfidence_sdk_core::internal::list;
-use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::list;
+use konfidence_sdk_core::marks::Abort;
 use konfidence_types::delivery::condition_type::{RETURN_INCOMPLETE, RETURNED};
 use konfidence_types::deployer::DeployerReason::Returning;
 use konfidence_types::{Conditions, Stage};
 
 use super::Installation;
 use super::live::value_on_pods;
-use crate::object::ApplicationError;
-use crate::object::{DETACHING, HOOK_DELETION, Kind, Object, STOPPED};
+use crate::object::{ApplicationError, DETACHING, HOOK_DELETION, Kind, Object, STOPPED};
 
 impl Installation {
     /// Checks that the handover may begin. One that has begun may always go on.

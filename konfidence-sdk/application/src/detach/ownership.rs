@@ -3,7 +3,7 @@
 //! Flux's field manager is renamed, and not removed. The server gives fields without any manager to `before-first-apply`,
 //! with which the next apply conflicts, and Helm only removes fields that are its own.
 
-use konfidence_sdk_core::internal::stages::EXPECTS_PODS;
+use konfidence_sdk_core::release::stages::EXPECTS_PODS;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Map, Value, json};

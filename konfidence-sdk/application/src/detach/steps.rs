@@ -1,6 +1,6 @@
 //! The writes of a handover, in their order.
 
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use konfidence_types::Stage;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::json;

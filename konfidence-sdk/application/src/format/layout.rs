@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use konfidence_types::delivery::RuleOptions;
 use konfidence_types::deployer::COPY_LABEL;
 use serde::{Deserialize, Serialize};

@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 
 use super::adoption::{is_off, read_release};
 use crate::config::{CI_VALUES, Config, FromCi, Piece, WATCHED_BY_FLUX, pieces};
-use crate::object::ApplicationError;
-use crate::object::Kind;
 use crate::object::json::{pointer_of, spelling, with_positions};
+use crate::object::{ApplicationError, Kind};
 use crate::stage::RenderedStage;
 
 /// Maximum number of variables or values that a message names.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 
 use crate::config::Config;
 use crate::object::json::{expression_in, items, visit_texts};

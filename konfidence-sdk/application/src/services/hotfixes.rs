@@ -3,7 +3,7 @@
 //! Its version says so, because that outlasts its promotion, its origin and a restore. An origin can only show that another
 //! vector has the hotfix, so without one an approver is asked once too often, and never once too seldom.
 
-use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::marks::Abort;
 use konfidence_sdk_core::promotion::split_vector;
 use konfidence_types::Stage;
 use konfidence_types::pushes::Origin;

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use konfidence_sdk_core::internal::marks::{Marked, ROLLED_BACK};
+use konfidence_sdk_core::marks::{Marked, ROLLED_BACK};
 use konfidence_types::Stage;
 use konfidence_types::pushes::{MAX_ORIGINS, Origin};
 use kube::ResourceExt;

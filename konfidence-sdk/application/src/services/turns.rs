@@ -5,8 +5,8 @@
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::marks::Abort;
-use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
+use konfidence_sdk_core::marks::Abort;
+use konfidence_sdk_core::marks::incidents::is_rollback_stuck;
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::RETURNED;

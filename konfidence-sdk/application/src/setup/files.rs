@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::marks::REQUIRE_SOURCE_ROLLOUT;
+use konfidence_sdk_core::marks::REQUIRE_SOURCE_ROLLOUT;
 use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, CLUSTER_OBJECTS, HOSTS};
 use konfidence_types::delivery::{AGENT_CONNECTION, APPLICATION_TYPE};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
@@ -11,11 +11,9 @@ use serde_json::{Value, json};
 
 use super::{grants, outside, pod_security, rights};
 use crate::config::{CI_VALUES, Config, PUSHER, Route, SETUP_FILE, TEMPLATE, WATCHED_BY_FLUX, template_of};
-use crate::object::ApplicationError;
-use crate::object::{Object, RBAC, own_name};
+use crate::object::{ApplicationError, Object, RBAC, own_name};
 use crate::render::{CLOUD_KEYS, fingerprint};
-use crate::stage::ENFORCE;
-use crate::stage::RenderedStage;
+use crate::stage::{ENFORCE, RenderedStage};
 
 const HEADER: &str = "\
 # What Konfidence needs for this application; `konfidence init --setup-only` writes it again. Apply it as an admin.

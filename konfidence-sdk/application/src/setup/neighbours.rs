@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::label;
 use serde_json::Value;
 
 use crate::config::Config;
-use crate::object::{ApplicationError, Ownership};
-use crate::object::{Kind, Object, Owner};
+use crate::object::{ApplicationError, Kind, Object, Owner, Ownership};
 use crate::stage::RenderedStage;
 
 /// Maximum number of neighbours that a warning names.

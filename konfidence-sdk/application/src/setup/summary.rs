@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, BOUND_HOSTS};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! The objects that watch or restart a Deployment by its name, which its copies do not have (D131).
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use kube::core::SelectorExt;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use flate2::Compression;
 use futures::future::try_join_all;
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::archive::{self, Owner};
+use konfidence_sdk_core::registry::archive::{self, Owner};
 use konfidence_sdk_core::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk_core::registry::{
     Artifact, Bytes, Descriptor, Digest, Failure, Logins, Manifest, Reference, Registry, RegistryExt, media_type,

@@ -4,11 +4,11 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::selector;
-use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::kernel::private::selector;
 use konfidence_sdk_core::registry::cosign::{self, VerifyError};
 use konfidence_sdk_core::registry::vector::{self, Component};
 use konfidence_sdk_core::registry::{Digest, Failure, Location, Reference, RegistryError, RegistryExt, ocm};
+use konfidence_sdk_core::release::vector_version::Version;
 use konfidence_types::VectorTemplateReason as Reason;
 
 use super::question::{Answer, Held, Inner, Question, Subject};

@@ -5,11 +5,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::has_other_logins;
-use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::kernel::private::has_other_logins;
 use konfidence_sdk_core::registry::ocm::ComponentDescriptor;
 use konfidence_sdk_core::registry::vector::{Component, Content, StoredVector};
 use konfidence_sdk_core::registry::{Descriptor, Digest, Keyring, Location, Logins, Reference, Repository, SigningKey};
+use konfidence_sdk_core::release::vector_version::Version;
 
 use crate::Hint;
 use crate::keys::Policy;

@@ -1,6 +1,6 @@
 //! Whether the published vector is the desired one (A19, A20, A90), and which version follows it (A22, A24).
 
-use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::release::vector_version::Version;
 use konfidence_types::{VectorTemplateReason as Reason, annotation};
 
 use super::{Decider, Stop};

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::named::{Choices, LeftOut};
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::registry::Reference;
 use konfidence_sdk_core::registry::vector::Content;
+use konfidence_sdk_core::release::named::{Choices, LeftOut};
 use konfidence_types::git::RECORD_TAGS;
 use konfidence_types::{VectorTemplate, VectorTemplateSpec};
 

@@ -1,6 +1,6 @@
 //! Random worlds of templates, and that they notice a missing rule.
 
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::{drive_only, play};
 use konfidence_sdk_sim::{Disturbance, SimStep, Statistics, Survey, World};
 

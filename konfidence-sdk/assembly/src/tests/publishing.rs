@@ -1,7 +1,7 @@
 //! Which templates are assembled, and the way from drift to a published vector.
 
 use jiff::SignedDuration;
-use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::release::vector_version::Version;
 use konfidence_types::annotation::{ASSEMBLE, ASSEMBLY, MODE};
 
 use super::world::*;

@@ -3,7 +3,7 @@
 use futures::executor::block_on;
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::Clock;
-use konfidence_sdk_core::internal::vector_version::Version;
+use konfidence_sdk_core::release::vector_version::Version;
 
 use super::world::*;
 use crate::{Hint, refresh, relay_notification};

@@ -7,18 +7,17 @@ use futures::executor::block_on;
 use futures::{FutureExt, future};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_types::{VectorTemplate, annotation};
-pub(super) use serde_json::{Value, json};
-
-use crate::{Assembly, AssemblySettings};
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
-use konfidence_sdk_core::internal::fixture;
-use konfidence_sdk_core::kernel::{Reconciler, Runner};
+use konfidence_sdk_core::kernel::{Reconciler, Runner, fixture};
 pub(super) use konfidence_sdk_core::registry::memory::{Request, Verb};
 use konfidence_sdk_core::registry::vector::{self, StoredVector, Vector};
 use konfidence_sdk_core::registry::{Access, Digest, FakeCryptography, MemoryRegistry, Reference, Repository};
 use konfidence_sdk_core::store::{Key, MemoryStore, ObjectStore, RecordingStore};
+use konfidence_types::{VectorTemplate, annotation};
+pub(super) use serde_json::{Value, json};
+
+use crate::{Assembly, AssemblySettings};
 
 pub(super) const HOST: &str = "r.example";
 pub(super) const TARGET: &str = "r.example/shop/vector";

@@ -10,7 +10,7 @@ use flate2::Compression;
 use serde_json::{Map, Value};
 
 use super::MAX_BYTES;
-use crate::internal::archive::{self, Owner};
+use crate::registry::archive::{self, Owner};
 use crate::text::decode_lossy;
 
 /// Maximum nesting of packed subcharts.

@@ -30,6 +30,9 @@
 //! | K-i | Every kind that is read from a cache is a row of the table of kinds. The simulator fails a domain otherwise. |
 //! | K-j | Slow work is a job in the [`Background`], which wakes its keys when it ends. It may stop at any point, as a pass may. |
 
+#[doc(hidden)]
+#[macro_use]
+pub mod ablation;
 mod access;
 mod apply;
 mod back_off;
@@ -39,19 +42,29 @@ mod domain;
 mod event;
 pub(crate) mod explain;
 mod failure;
+#[cfg(any(test, feature = "fixture"))]
+#[doc(hidden)]
+pub mod fixture;
 pub mod gate;
 mod kinds;
 mod notes;
 pub(crate) mod operation;
 mod owner;
+#[doc(hidden)]
+pub mod private;
 mod read;
 mod reading;
 mod reconcile;
 pub(crate) mod refused;
 mod remedy;
 mod reported;
+#[doc(hidden)]
+pub mod retried;
 mod runner;
 pub mod schedule;
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+pub mod simulated;
 mod step;
 pub(crate) mod stored;
 mod write;
@@ -67,21 +80,25 @@ pub use classified::{Classified, RefusalClass};
 pub use domain::{
     CheckResult, Decision, Domain, DomainKey, Facts, LiveChecks, NoCheck, NoEffect, Plan, StoreOver, domain_store,
 };
-pub(crate) use explain::dry_run;
+#[doc(hidden)]
+pub use explain::dry_run;
 pub use explain::{Explain, Fact, FactState, explain};
 pub use failure::{Failure, OnFailure, Report, Then};
 pub use kinds::{Affects, CacheScope, Changed, Keys, KindTable, KindUse, KindVisitor, keys};
 pub use notes::{NoteStyle, Notes};
 pub use operation::{Amended, Edited, Judged, amend, operate};
-pub(crate) use operation::{OperationError, edit, ensure_stored, found};
+#[doc(hidden)]
+pub use operation::{OperationError, edit, ensure_stored, found};
 pub use owner::{controller_of, controller_reference, is_controlled_by};
 pub use read::{Reader, Seen};
 pub use reading::check_reading;
 pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, Renewal, reconcile};
-pub(crate) use refused::fingerprint;
+#[doc(hidden)]
+pub use refused::fingerprint;
 pub use refused::{RefusedWrite, RefusedWrites, WriteId};
 pub use remedy::Remedy;
 pub use runner::{Runner, WatchOver};
 pub use step::{Answered, Step, Task};
-pub(crate) use stored::not_stored;
+#[doc(hidden)]
+pub use stored::not_stored;
 pub use write::{Expected, Guard, Op, Target, VersionBook, Write, Written};

@@ -18,9 +18,9 @@ use super::load::{self, Read};
 use super::snapshot::StageView;
 use super::{Action, Policies, Reading, StageName, has_rollout};
 use crate::clock::after;
-use crate::internal::active_checks::{ACTIVE_CHECKS, ActiveChecks, CheckRequest, CheckState};
-use crate::internal::marks::{ALLOWANCE, Marked};
 use crate::kernel::{Facts, Plan, Step, Write};
+use crate::marks::{ALLOWANCE, Marked};
+use crate::release::active_checks::{ACTIVE_CHECKS, ActiveChecks, CheckRequest, CheckState};
 use crate::store::{Key, StoreError};
 
 /// How long a check may fail after a return. The pods of the other vector and the proxies need a moment to follow.
@@ -98,7 +98,7 @@ impl StageView {
             vector: self.active_vector()?.vector.clone(),
             id: request.id,
             stage: self.name.name.clone(),
-            namespace: crate::internal::stages::namespace_of_services(&self.stage),
+            namespace: crate::release::stages::namespace_of_services(&self.stage),
             host: self.host.clone(),
             slows_down: request.is_return,
             ..Run::default()

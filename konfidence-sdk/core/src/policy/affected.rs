@@ -14,10 +14,10 @@ use crate::indexes::{
     CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET,
     RECORDS_BY_STAGE,
 };
-use crate::internal::marks::{GATED, GUARDED, MARK, Marked};
-use crate::internal::stages::trim_template;
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{self, Changed, KindUse, KindVisitor, keys};
+use crate::marks::{GATED, GUARDED, MARK, Marked};
+use crate::release::stages::trim_template;
 use crate::store::{Index, Key, Namespace, Query, StoreError};
 
 type Row<K> = KindUse<K, Policies>;

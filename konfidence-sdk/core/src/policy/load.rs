@@ -16,10 +16,10 @@ use super::records::Records;
 use super::snapshot::{LIFTED_BY, Policy, StageView};
 use super::{PolicyStore, StageName, Unit, active, mistakes};
 use crate::indexes::PROMOTIONS_BY_TARGET;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::{GUARDED, MARK, Marked};
-use crate::internal::stages::namespace_of;
 use crate::kernel::{Reader, Seen};
+use crate::marks::ledger::Ledger;
+use crate::marks::{GUARDED, MARK, Marked};
+use crate::release::stages::namespace_of;
 use crate::store::{Key, Namespace, Query, StoreError};
 
 pub(super) type Read<'a> = Reader<'a, dyn PolicyStore>;

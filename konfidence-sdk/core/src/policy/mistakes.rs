@@ -2,22 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_types::Stage;
 use konfidence_types::cluster::CLUSTER;
-use konfidence_types::condition;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::annotation::HOSTS;
 use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
+use konfidence_types::{Stage, condition};
 use kube::ResourceExt;
 
 use super::affected::POLICIES_BY_LANDSCAPE;
 use super::load::{self, Read, policies_of};
 use super::snapshot::Policy;
 use super::{StageName, checks};
-use crate::internal::calendar::Calendar;
-use crate::internal::marks::apps::{IN_GIT, InGit};
-use crate::internal::marks::{Marked, has_application};
-use crate::internal::versions::Versions;
+use crate::marks::apps::{IN_GIT, InGit};
+use crate::marks::{Marked, has_application};
+use crate::release::calendar::Calendar;
+use crate::release::versions::Versions;
 use crate::store::{Query, StoreError};
 
 /// Parses the windows of `policy`, and notes its first mistake.

@@ -30,13 +30,12 @@ mod verification;
 use std::fmt;
 use std::sync::Arc;
 
-use konfidence_types::Stage;
-
 pub use checks::{Checks, Reading};
 #[doc(hidden)]
 pub use checks::{Memory, Probe};
 pub use domain::{PolicyStore, Unit};
 pub use gates::{GateKind, GateState, Overridden, Votes};
+use konfidence_types::Stage;
 #[doc(hidden)]
 pub use load::{Live, Snapshot};
 pub use operations::{CheckReport, MAX_OVERRIDE, OverrideFor, Refusal, freeze_environment};
@@ -48,7 +47,7 @@ pub use steps::Action;
 pub use verification::VerificationSnapshot;
 pub use verification::{VerificationStore, Verifications};
 
-pub use crate::internal::marks::{has_gone_back, is_active};
+pub use crate::marks::{has_gone_back, is_active};
 
 /// What `Project` needs for a set-up, and the steps of its approvals. It is not promised to other programs.
 #[doc(hidden)]
@@ -63,8 +62,8 @@ pub mod internal {
 
 use crate::clock::SystemClock;
 use crate::event::NoEvents;
-use crate::internal::marks::{ABORTED, MARK, Marked, RECALLED, is_unproven};
 use crate::kernel::{Background, Reconciler};
+use crate::marks::{ABORTED, MARK, Marked, RECALLED, is_unproven};
 
 /// A Stage as its project names it. Formats as `LANDSCAPE/NAME`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]

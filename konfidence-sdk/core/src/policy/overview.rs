@@ -16,8 +16,8 @@ use super::progress::Progress;
 use super::snapshot::{Policy, StageView};
 use super::{GateState, Policies, Reading, Refusal, StageName, load};
 use crate::clock::after;
-use crate::internal::marks::{MARK, Marked, Recall, has_application, is_in_place};
 use crate::kernel::{Reader, Reconciler};
+use crate::marks::{MARK, Marked, Recall, has_application, is_in_place};
 use crate::store::{Query, StoreError};
 
 /// Maximum number of changes of windows and freezes that are followed within the coming week.

@@ -16,9 +16,9 @@ use super::Reading;
 use super::checks::{Run, timeout};
 use super::snapshot::StageView;
 use crate::clock::after;
-use crate::internal::marks::ledger::{Ledger, ROLLOUT_PROGRESS};
-use crate::internal::marks::{Marked, has_application, is_in_place};
 use crate::kernel::controller_reference;
+use crate::marks::ledger::{Ledger, ROLLOUT_PROGRESS};
+use crate::marks::{Marked, has_application, is_in_place};
 
 /// Stage: its latest rollout, until the vector is active and has passed its watch.
 pub(super) const PROGRESS: Extension<Progress> = Extension::new(ROLLOUT_PROGRESS);
@@ -183,7 +183,7 @@ impl StageView {
             host: self.host.clone(),
             destinations: vec!["[0-9]+".into()],
             owner: (namespace, controller_reference(&*self.stage)),
-            namespace: crate::internal::stages::namespace_of_services(&self.stage),
+            namespace: crate::release::stages::namespace_of_services(&self.stage),
             release: self.release_times(since),
             slows_down: false,
         }
@@ -220,7 +220,7 @@ impl StageView {
 
     /// Returns what a pause of this attempt is bound to. It includes the number of retries, so a retry begins without one.
     pub(super) fn pause_attempt(&self) -> String {
-        format!("{}/{}", self.written_attempt(), crate::internal::marks::journal::Journal::of(&self.stage).retries())
+        format!("{}/{}", self.written_attempt(), crate::marks::journal::Journal::of(&self.stage).retries())
     }
 
     /// Returns the newest pause, unless it has been continued (G55).

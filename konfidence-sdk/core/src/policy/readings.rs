@@ -17,13 +17,13 @@ use super::steps::STYLE;
 use super::{Action, Checks, Memory, Probe, Reading, StageName};
 use crate::clock::after;
 use crate::event::Severity;
-use crate::internal::active_checks::ACTIVE_CHECKS;
-use crate::internal::marks::{ABORTED, Abort, Marked};
 use crate::kernel::ApiVerb::{Create, Get, Patch};
 use crate::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Step,
     Write, controller_reference, domain_store, keys,
 };
+use crate::marks::{ABORTED, Abort, Marked};
+use crate::release::active_checks::ACTIVE_CHECKS;
 use crate::store::{Key, ObjectRef, StoreError};
 
 domain_store! {

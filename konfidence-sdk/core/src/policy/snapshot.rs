@@ -18,15 +18,15 @@ use serde::Deserialize;
 use super::StageName;
 use super::checks::Evidence;
 use super::records::Records;
-use crate::internal::calendar::Calendar;
-use crate::internal::marks::apps::{ADOPTED, IN_GIT};
-use crate::internal::marks::holds::promoted_by;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::{
+use crate::marks::apps::{ADOPTED, IN_GIT};
+use crate::marks::holds::promoted_by;
+use crate::marks::ledger::Ledger;
+use crate::marks::{
     Abort, CLEARED, Cleared, MARK, Mark, Marked, Recall, is_active, vector_history, wanted_generation_of,
 };
-use crate::internal::vector_id;
 use crate::naming::fnv;
+use crate::release::calendar::Calendar;
+use crate::release::ids::vector_id;
 use crate::store::{Listed, Unreadable};
 
 /// Stage: for each policy, the names of the overrides that were given before its last change (G28).

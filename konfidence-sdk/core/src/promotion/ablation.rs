@@ -1,9 +1,9 @@
-//! What the [ablations](crate::internal::ablation) of this domain do in place of their rules.
+//! What the [ablations](crate::kernel::ablation) of this domain do in place of their rules.
 
 use konfidence_types::{Stage, annotation};
 use kube::core::ResourceExt;
 
-use crate::internal::ablation::with_ablation;
+use crate::kernel::ablation::with_ablation;
 use crate::promotion::decide::Deciding;
 use crate::promotion::decide::member::Member;
 use crate::promotion::objects::record::Record;

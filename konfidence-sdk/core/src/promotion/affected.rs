@@ -16,11 +16,11 @@ use crate::indexes::{
     LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_CONFIG, PROMOTIONS_BY_LANDSCAPE, PROMOTIONS_BY_PROMOTED_STAGE,
     PROMOTIONS_BY_TARGET,
 };
-use crate::internal::marks::{GUARDED, Marked, REQUIRE_SOURCE_ROLLOUT};
-use crate::internal::stages::trim_template;
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{Changed, KindUse, KindVisitor, Reader, keys};
+use crate::marks::{GUARDED, Marked, REQUIRE_SOURCE_ROLLOUT};
 use crate::release::deployed::is_failing;
+use crate::release::stages::trim_template;
 use crate::store::{Index, Key, Listed, Object, Query, StoreError, narrowed};
 
 type Read<'a> = Reader<'a, dyn PromotionStore>;

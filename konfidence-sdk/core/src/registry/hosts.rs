@@ -81,5 +81,5 @@ impl HostPolicy {
 
 fn is_local(host: &str) -> bool {
     let name = split_port(host).0;
-    crate::internal::is_loopback(host) || [".svc", ".svc.cluster.local"].iter().any(|suffix| name.ends_with(suffix))
+    crate::outgoing::is_loopback(host) || [".svc", ".svc.cluster.local"].iter().any(|suffix| name.ends_with(suffix))
 }

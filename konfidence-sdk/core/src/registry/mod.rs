@@ -1,6 +1,8 @@
 //! OCI registries as a port, and the formats that are stored in them. `konfidence-sdk/src/registry.rs` has the overview.
 
 mod access;
+#[doc(hidden)]
+pub mod archive;
 #[cfg(any(test, feature = "test-util"))]
 pub mod conformance;
 pub mod cosign;
@@ -32,6 +34,8 @@ pub use double::FakeCryptography;
 pub use error::{Action, Failure, Outage, RegistryError};
 pub use ext::{MAX_BLOB_BYTES, MAX_MANIFEST_BYTES, RegistryExt, verified};
 pub use hosts::{HostPattern, HostPolicy};
+#[doc(hidden)]
+pub use keyring::value_of;
 pub use keyring::{Keyring, RsaKey, SecretError, SharedLogin};
 pub use manifest::{Artifact, Descriptor, Manifest, RawManifest};
 pub use memory::MemoryRegistry;

@@ -18,15 +18,15 @@ use super::source::{Doubt, Source};
 use super::way_back::is_earlier;
 use crate::clock::after;
 use crate::condition::foreign;
-use crate::internal::marks::apps::IN_GIT;
-use crate::internal::marks::ledger::LEDGER;
-use crate::internal::marks::remote::is_taken_back;
-use crate::internal::marks::{
+use crate::kernel::Reader;
+use crate::marks::apps::IN_GIT;
+use crate::marks::ledger::LEDGER;
+use crate::marks::remote::is_taken_back;
+use crate::marks::{
     Abort, FAILED_VECTORS, FailedVector, MAX_ROLLED_BACK, Marked, ROLLBACK, Recall, has_application, is_active,
     is_rolled_back, vector_history,
 };
-use crate::internal::stages::{Serving, namespace_of};
-use crate::kernel::Reader;
+use crate::release::stages::{Serving, namespace_of};
 use crate::store::{Key, Namespace, ObjectStore, Query, StoreError};
 
 /// A Stage with its name as `LANDSCAPE/NAME`.

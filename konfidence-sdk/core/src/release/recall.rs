@@ -5,9 +5,9 @@ use konfidence_types::{GoDuration, Stage};
 
 use super::way_back::way_back;
 use crate::event::{Event, Severity};
-use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
-use crate::internal::marks::{MARK, Marked, RECALLED, Recall, generation, is_unproven, vector_history};
 use crate::kernel::{NoteStyle, Write};
+use crate::marks::journal::{Decision, JOURNAL, Journal};
+use crate::marks::{MARK, Marked, RECALLED, Recall, generation, is_unproven, vector_history};
 use crate::store::{ObjectRef, ObjectStore};
 
 /// How long a release is watched after its activation by default.

@@ -5,12 +5,12 @@
 
 use kube::Resource;
 
-use crate::internal::marks::apps::{IN_GIT, InGit};
-use crate::internal::marks::journal::{Decision, JOURNAL};
-use crate::internal::marks::ledger::{LEDGER, Ledger};
-use crate::internal::marks::version_history::VersionHistory;
-use crate::internal::marks::{Abort, FailedVector, Marked, ROLLED_BACK, UNPROVEN};
-use crate::internal::versions::{VERSIONS, Versions, committed_changes};
+use crate::marks::apps::{IN_GIT, InGit};
+use crate::marks::journal::{Decision, JOURNAL};
+use crate::marks::ledger::{LEDGER, Ledger};
+use crate::marks::version_history::VersionHistory;
+use crate::marks::{Abort, FailedVector, Marked, ROLLED_BACK, UNPROVEN};
+use crate::release::versions::{VERSIONS, Versions, committed_changes};
 
 /// A vector that a stage has run.
 #[derive(Clone, Debug, PartialEq)]
@@ -125,7 +125,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::internal::marks::version_history::VERSION_HISTORY;
+    use crate::marks::version_history::VERSION_HISTORY;
 
     /// Returns the way back of an app whose git log has these vectors, all of which were active.
     fn shown(log: &str, annotations: &[(&str, serde_json::Value)]) -> String {

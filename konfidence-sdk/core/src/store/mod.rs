@@ -53,7 +53,8 @@ pub use forward::{Of, StoreExt};
 pub use index::{Index, Query};
 pub use key::{Key, Object, ObjectRef, Version};
 pub use memory::MemoryStore;
-pub(crate) use narrow::is_always_parsed;
+#[doc(hidden)]
+pub use narrow::is_always_parsed;
 pub use narrow::{fields_with_read_owners, narrowed};
 #[cfg(any(test, feature = "test-util"))]
 pub use recording::RecordingStore;

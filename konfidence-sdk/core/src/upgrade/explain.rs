@@ -29,9 +29,9 @@ use konfidence_types::{Condition, condition};
 use super::run::{RunExt, Stored};
 use super::view::unreadable_message;
 use super::{UpgradeAction, UpgradeView, Upgrades};
-use crate::internal::list;
 use crate::kernel::FactState::{self, Active, Blocked, Done, Failed, Note};
 use crate::kernel::{self, Explain, Fact, Facts, Op, Plan, Reconciler, Remedy, Target, Task};
+use crate::list;
 use crate::store::{Key, Object, ObjectRef, StoreError};
 
 /// Maximum number of runs in the explanation of a plan. A schedule may leave a hundred superseded ones.

@@ -40,7 +40,7 @@ pub fn validate(plan: &UpgradePlan) -> Result<(), InvalidPlan> {
 
 /// The problems of a plan. [`Display`] shows the first ten and the number of the others.
 #[derive(Clone, Debug, Default, PartialEq, Eq, thiserror::Error)]
-#[error("{}", crate::internal::first_of(.problems, MAX_LISTED, "; "))]
+#[error("{}", crate::first_of(.problems, MAX_LISTED, "; "))]
 #[non_exhaustive]
 pub struct InvalidPlan {
     /// One message for each problem, beginning with the path of its field.

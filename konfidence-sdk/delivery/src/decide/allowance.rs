@@ -1,7 +1,7 @@
 //! An activation on a marked Stage: it takes only the traffic that its allowance names, and none after an abort (G40 to G44).
 
-use konfidence_sdk_core::internal::marks::remote::end_of_share;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Abort, Allowance, MARK, Marked};
+use konfidence_sdk_core::marks::remote::end_of_share;
+use konfidence_sdk_core::marks::{ALLOWANCE, Abort, Allowance, MARK, Marked};
 use konfidence_sdk_core::store::{Key, Version};
 use konfidence_types::delivery::ActivationReason::{
     Aborted, GatewayRefusesRoute, RouteRejected, Verifying, WaitingForPolicy,

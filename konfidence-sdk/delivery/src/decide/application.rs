@@ -1,10 +1,10 @@
 //! A Stage with a pushed application. Without a route, its deployer's reports say what serves (D40).
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::apps::IN_GIT;
-use konfidence_sdk_core::internal::stages::{application_target, git_target};
 use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::apps::IN_GIT;
+use konfidence_sdk_core::release::stages::{application_target, git_target};
 use konfidence_types::ServingReason::{
     self, BackendNotReady, CheckFailing, InPlace, NeverActivated, ReturnFailed, SideBySide, Updating,
 };

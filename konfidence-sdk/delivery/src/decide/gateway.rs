@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use konfidence_sdk_core::store::{Key, Listed, ObjectRef};
 use konfidence_types::delivery::ActivationReason::{
     ChangeDeferred, GatewayNotFound, GatewayRefusesRoute, HostOutsideListener, StageNameCollision,

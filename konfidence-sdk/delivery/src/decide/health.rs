@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Marked};
-use konfidence_sdk_core::internal::stages::EXPECTS_PODS;
+use konfidence_sdk_core::marks::{ALLOWANCE, Marked};
+use konfidence_sdk_core::release::stages::EXPECTS_PODS;
 use konfidence_types::RouteRule;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{ActiveVector, EndpointSlice, label};

@@ -1,7 +1,7 @@
 //! The previous vector under `keepPrevious`: it goes on running, and takes the traffic back as soon as a rollback is written (G48).
 
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::marks::{CLEARED, MARK, Marked};
+use konfidence_sdk_core::marks::{CLEARED, MARK, Marked};
 use konfidence_types::delivery::{ActiveVector, KeptVector, StageVersion};
 
 use super::{Checked, Rules};

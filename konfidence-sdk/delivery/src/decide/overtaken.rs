@@ -2,7 +2,7 @@
 //!
 //! The newer one may wait for days as a pull request. Meanwhile this one serves, and a revert or a rollback has to return to it.
 
-use konfidence_sdk_core::internal::stages::git_target;
+use konfidence_sdk_core::release::stages::git_target;
 use konfidence_types::delivery::{ActivationPlan, StageVersion, VectorActivation, VectorActivationSpec};
 use kube::ResourceExt;
 

@@ -1,6 +1,6 @@
 //! The active record: whether it can be trusted (R79), and its return after a loss (R69).
 
-use konfidence_sdk_core::internal::marks::{MARK, Marked};
+use konfidence_sdk_core::marks::{MARK, Marked};
 use konfidence_types::StageReason::{self, AwaitingAgent, InvalidNamespace, NewerRecord, RecordUnreadable};
 use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::{

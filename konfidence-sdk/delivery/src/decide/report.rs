@@ -1,13 +1,13 @@
 //! The conditions of a Stage (section 11 of the specification).
 
 use konfidence_sdk_core::condition::{foreign, to_the_second};
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::release::stages::git_target;
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
-use konfidence_types::delivery::condition_type::HAS_DEPLOYER;
-use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
-use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, GATEWAY_PENDING, OVERDUE};
+use konfidence_types::delivery::condition_type::{
+    ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, GATEWAY_PENDING, HAS_DEPLOYER, OVERDUE, VECTOR_DEPLOYED,
+};
 use konfidence_types::delivery::{
     ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, SplitKind, VectorDeployment,
 };

@@ -12,11 +12,11 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::active_checks::{ACTIVE_CHECKS, ActiveChecks, CheckRequest};
-use konfidence_sdk_core::internal::marks::incidents::is_rollback;
-use konfidence_sdk_core::internal::marks::{MARK, Marked};
-use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::marks::incidents::is_rollback;
+use konfidence_sdk_core::marks::{MARK, Marked};
+use konfidence_sdk_core::release::active_checks::{ACTIVE_CHECKS, ActiveChecks, CheckRequest};
+use konfidence_sdk_core::release::stages::git_target;
 use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::ReturnReason::{self, ReturnFailed, Returning, Verified};
 use konfidence_types::delivery::condition_type::{CHECKING, RETURNED};

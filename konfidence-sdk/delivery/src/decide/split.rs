@@ -1,6 +1,6 @@
 //! Which split a rollout uses, and whether its Gateway can do that (G42, R106).
 
-use konfidence_sdk_core::internal::marks::{Allowance, MARK, Marked};
+use konfidence_sdk_core::marks::{Allowance, MARK, Marked};
 use konfidence_types::delivery::ActivationReason::CannotSplit;
 use konfidence_types::delivery::{ActivationPlan, SplitKind, VectorActivation};
 use kube::ResourceExt;

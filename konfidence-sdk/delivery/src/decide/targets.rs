@@ -1,7 +1,7 @@
 //! The condition `Ready` of the DeploymentTargets of a namespace (R23).
 
-use konfidence_sdk_core::internal::stages::{git_target, is_of_app};
 use konfidence_sdk_core::kernel::{Facts, Notes, Plan};
+use konfidence_sdk_core::release::stages::{git_target, is_of_app};
 use konfidence_sdk_core::store::Listed;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget, TargetReason};

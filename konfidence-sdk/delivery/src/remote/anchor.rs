@@ -1,8 +1,8 @@
 //! Anchors: their names, and whether a Stage of the hub is the one that its anchor remembers (L4, L10, L11).
 
-use konfidence_sdk_core::internal::marks::remote::{ACTIVATED, MAX_ACTIVATED, activated};
-use konfidence_sdk_core::internal::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation};
 use konfidence_sdk_core::kernel::{Seen, controller_reference};
+use konfidence_sdk_core::marks::remote::{ACTIVATED, MAX_ACTIVATED, activated};
+use konfidence_sdk_core::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::cluster::{Anchor, AnchorSpec, CLUSTER, CONNECTED, REMOVE_FROM};
 use konfidence_types::delivery::ActiveVector;

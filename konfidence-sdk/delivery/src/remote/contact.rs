@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::marks::Marked;
 use konfidence_types::cluster::ClusterReason::{
     self, AgentNotReady, AgentSilent, ClockSkew, NamespaceNotAllowed, VersionSkew,
 };

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::remote::ACTIVATED;
 use konfidence_sdk_core::kernel::ApiVerb::{Get, Patch};
 use konfidence_sdk_core::kernel::{
     CacheScope, Changed, CheckResult, Decision, Domain, Facts, Keys, KindUse, KindVisitor, NoCheck, NoEffect, Notes,
     Plan, Reader, Step, Write, domain_store, keys,
 };
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::remote::ACTIVATED;
 use konfidence_sdk_core::release::recall;
 use konfidence_sdk_core::store::{Index, Key, ObjectRef, Query, StoreError};
 use konfidence_types::cluster::ClusterReason::{self, ClusterChanged, InContact, UnknownCluster};

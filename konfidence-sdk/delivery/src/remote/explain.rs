@@ -1,8 +1,8 @@
 //! The explanation of a Stage in another cluster, from what its agent and the hub have reported on it.
 
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::Fact;
 use konfidence_sdk_core::kernel::FactState::{Blocked, Done, Failed, Note, Waiting};
+use konfidence_sdk_core::marks::Marked;
 use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD, POD_FAILING};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::{Conditions, Stage, StageReason};

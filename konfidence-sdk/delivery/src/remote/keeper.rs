@@ -6,12 +6,12 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::event::Event;
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, List, Patch};
 use konfidence_sdk_core::kernel::{
     CheckResult, Decision, Domain, Facts, KindUse, KindVisitor, NoEffect, Notes, Plan, Reader, Seen, Step, Write,
     domain_store, keys,
 };
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Query, StoreError, Version};
 use konfidence_types::cluster::{Anchor, CONNECTED, ClusterReason, HELD, Pod, RESUME};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};

@@ -1,7 +1,7 @@
 //! A Stage as the agent's own cluster knows it, for an admin who cannot ask the hub (L34).
 
-use konfidence_sdk_core::internal::marks::{Abort, generation};
 use konfidence_sdk_core::kernel::Reader;
+use konfidence_sdk_core::marks::{Abort, generation};
 use konfidence_sdk_core::store::{Key, ObjectStore, StoreError};
 use konfidence_types::Conditions;
 use konfidence_types::cluster::{Anchor, LocalRollback, POD_FAILING};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::pods::cause;
 use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::workloads::pods::cause;
 use konfidence_types::cluster::{ClusterReason, POD_FAILING, Pod};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;

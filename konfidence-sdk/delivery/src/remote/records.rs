@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::{cut, foreign};
-use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, Journal};
-use konfidence_sdk_core::internal::marks::remote::{ACTIVATED, MAX_ACTIVATED, TAKEN_BACK, activated};
-use konfidence_sdk_core::internal::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation, vector_history};
+use konfidence_sdk_core::marks::journal::{Decision, JOURNAL, Journal};
+use konfidence_sdk_core::marks::remote::{ACTIVATED, MAX_ACTIVATED, TAKEN_BACK, activated};
+use konfidence_sdk_core::marks::{MAX_ROLLED_BACK, Marked, ROLLED_BACK, generation, vector_history};
 use konfidence_sdk_core::release::recall::Crash;
 use konfidence_sdk_core::release::way_back::is_earlier;
 use konfidence_types::cluster::{CLUSTER, HELD, LocalRollback};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::operate;
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::store::{Key, ObjectRef, ObjectStore, Patch, Query, StoreError};
 use konfidence_types::cluster::{HELD, RESUME};
 use konfidence_types::delivery::DeploymentTarget;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED, MARK, ROLLED_BACK};
+use konfidence_sdk_core::marks::{ABORTED, ACCEPTED, MARK, ROLLED_BACK};
 use konfidence_types::Stage;
 use konfidence_types::cluster::StageSettings;
 use konfidence_types::delivery::DeploymentTarget;

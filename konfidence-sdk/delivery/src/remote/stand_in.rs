@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::{ABORTED, CLEARED, Cleared, Marked, ROLLED_BACK, generation};
 use konfidence_sdk_core::kernel::controller_reference;
+use konfidence_sdk_core::marks::{ABORTED, CLEARED, Cleared, Marked, ROLLED_BACK, generation};
 use konfidence_sdk_core::store::Object;
 use konfidence_types::cluster::{AgentNotes, Anchor, CLUSTER, LocalRollback};
 use konfidence_types::condition_type::READY;

@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::{controller_of, controller_reference, domain_store};
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::store::{
     Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Unreadable,
 };

@@ -1,7 +1,7 @@
 //! Random worlds of one Stage, and the traces that show what three of the rules prevent.
 
 use jiff::SignedDuration;
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::play;
 use konfidence_sdk_sim::{Scenario, SimStep, Survey, World};
 

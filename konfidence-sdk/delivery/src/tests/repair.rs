@@ -1,10 +1,10 @@
+use RouteWrite::{Attach, Repair};
 use jiff::SignedDuration;
-use konfidence_sdk_core::internal::fixture::InterceptedStore;
+use konfidence_sdk_core::kernel::fixture::InterceptedStore;
 use konfidence_sdk_core::store::Verb;
 
 use super::world::*;
 use crate::Delivery;
-use RouteWrite::{Attach, Repair};
 
 #[test]
 fn r52_r53_only_known_fields_of_the_route_are_restored() {

@@ -5,6 +5,14 @@ use std::sync::{Arc, Mutex};
 
 use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::clock::{Clock, ManualClock};
+use konfidence_sdk_core::event::{NoEvents, RecordedEvents};
+pub(super) use konfidence_sdk_core::kernel::fixture::NamedObjects;
+use konfidence_sdk_core::kernel::fixture::{self, condition_of, items, state_of, store_with_manual_collector, text};
+use konfidence_sdk_core::kernel::{
+    self, Fact, Observer, Outcome, Plan, Ports, Reconciler, Report, Task, VersionBook, dry_run,
+};
+use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Namespace, Object, RecordingStore};
 pub(super) use konfidence_types::Stage;
 pub(super) use konfidence_types::delivery::{
     DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,
@@ -14,13 +22,6 @@ pub(super) use serde_json::{Value, json};
 
 pub(super) use crate::{Action, RouteWrite, Settings};
 use crate::{Delivery, Memory, Unit, vector_id};
-use konfidence_sdk_core::clock::{Clock, ManualClock};
-use konfidence_sdk_core::event::{NoEvents, RecordedEvents};
-use konfidence_sdk_core::internal::dry_run;
-pub(super) use konfidence_sdk_core::internal::fixture::NamedObjects;
-use konfidence_sdk_core::internal::fixture::{self, condition_of, items, state_of, store_with_manual_collector, text};
-use konfidence_sdk_core::kernel::{self, Fact, Observer, Outcome, Plan, Ports, Reconciler, Report, Task, VersionBook};
-use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Namespace, Object, RecordingStore};
 
 pub(super) const ROUTE: &str = "konfidence-stage-dev";
 const CONTROLLER: &str = "example.com/gateway";

@@ -1,7 +1,7 @@
 //! The condition `VectorDeployed`, and what its message tells a user to do (R82).
 
-use konfidence_sdk_core::internal::deployers::readiness::Readiness;
-use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
+use konfidence_sdk_core::deployers::readiness::Readiness;
+use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::Conditions;
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
@@ -13,9 +13,8 @@ use konfidence_types::deployer::DeployerReason::{
 use kube::core::ResourceExt;
 
 use super::{Rules, delaying};
-use crate::WorkloadKind;
 use crate::snapshot::{Slot, View, is_deployed};
-use crate::steps;
+use crate::{WorkloadKind, steps};
 
 impl Rules<'_, '_> {
     /// Returns the verdict on `slots`. Those with a title in `changed` are about to get another spec.

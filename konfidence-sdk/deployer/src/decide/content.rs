@@ -1,8 +1,8 @@
 //! The read of a vector whose components or config the template names (R89).
 
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::deployers::source::RETRIES;
-use konfidence_sdk_core::internal::retried::JobAttempt;
+use konfidence_sdk_core::deployers::Verdict;
+use konfidence_sdk_core::deployers::source::RETRIES;
+use konfidence_sdk_core::kernel::retried::JobAttempt;
 use konfidence_types::deployer::DeployerReason::{Deploying, VectorUnreadable};
 
 use super::Rules;

@@ -16,7 +16,7 @@ mod content;
 mod objects;
 mod record;
 
-use konfidence_sdk_core::internal::deployers::{Verdict, write_id};
+use konfidence_sdk_core::deployers::{Verdict, write_id};
 use konfidence_sdk_core::kernel::{Facts, Plan, RefusedWrite, Task};
 use konfidence_types::deployer::DeployerReason::WriteRefused;
 

@@ -3,8 +3,8 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::readiness::Readiness;
-use konfidence_sdk_core::internal::deployers::{REQUESTED_AT, Verdict, workload, write_id};
+use konfidence_sdk_core::deployers::readiness::Readiness;
+use konfidence_sdk_core::deployers::{REQUESTED_AT, Verdict, workload, write_id};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_types::deployer::DeployerReason::{InvalidTemplate, NameOccupied};
 use konfidence_types::deployer::Workload;
@@ -12,8 +12,7 @@ use konfidence_types::label;
 
 use super::Rules;
 use crate::snapshot::{Slot, View, is_given_up, is_owned};
-use crate::steps;
-use crate::{Action, MANAGER, WorkloadKind, spec};
+use crate::{Action, MANAGER, WorkloadKind, spec, steps};
 
 /// Interval at which an object is read again that no watch reports, because it lacks our label.
 const LOOK_AGAIN: SignedDuration = SignedDuration::from_secs(15);

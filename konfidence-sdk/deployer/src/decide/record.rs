@@ -3,11 +3,11 @@
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
-use konfidence_sdk_core::internal::first_of;
-use konfidence_sdk_core::internal::split_vector_id;
+use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::kernel::{Facts, Plan};
+use konfidence_sdk_core::release::ids::split_vector_id;
 use konfidence_sdk_core::store::{Key, ObjectRef, Version};
 use konfidence_types::Stage;
 use konfidence_types::deployer::DeployerEvent::{ObjectSuspended, WorkloadsLeftBehind};

@@ -4,20 +4,20 @@ use futures::FutureExt;
 use futures::executor::block_on;
 use jiff::SignedDuration;
 pub(super) use k8s_openapi::api::core::v1::ConfigMap;
-pub(super) use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
-pub(super) use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
-pub(super) use serde_json::json;
-
-use crate::Deployer;
 use konfidence_sdk_core::clock::{Clock, ManualClock};
 use konfidence_sdk_core::event::RecordedEvents;
-pub(super) use konfidence_sdk_core::internal::fixture::NamedObjects;
-use konfidence_sdk_core::internal::fixture::{store_with_manual_collector, text};
+pub(super) use konfidence_sdk_core::kernel::fixture::NamedObjects;
+use konfidence_sdk_core::kernel::fixture::{store_with_manual_collector, text};
 use konfidence_sdk_core::kernel::{Due, Fact, Outcome, Reconciler};
 pub(super) use konfidence_sdk_core::store::{Fault, Verb};
 use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Object, RecordingStore};
 use konfidence_sdk_sim::internal::flux;
 pub(super) use konfidence_sdk_sim::internal::flux::Outcome::{Runs, Succeeds};
+pub(super) use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
+pub(super) use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
+pub(super) use serde_json::json;
+
+use crate::Deployer;
 
 /// A failure whose message has several lines, as those of Flux often do.
 pub(super) const FAILS: flux::Outcome<'_> = flux::Outcome::Fails("so\nit is\n");

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::failures::FailedVersion;
-use konfidence_sdk_core::internal::marks::rollbacks::in_git;
-use konfidence_sdk_core::internal::marks::vector_history;
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::proposed::ProposedChange;
-use konfidence_sdk_core::internal::versions::Change;
+use konfidence_sdk_core::marks::failures::FailedVersion;
+use konfidence_sdk_core::marks::rollbacks::in_git;
+use konfidence_sdk_core::marks::vector_history;
+use konfidence_sdk_core::marks::version_history::VersionHistory;
 use konfidence_sdk_core::release::eligibility::{Candidate, Objection, Origin, Purpose, Wait, of_versions};
+use konfidence_sdk_core::release::proposed::ProposedChange;
+use konfidence_sdk_core::release::versions::Change;
 use konfidence_sdk_core::release::way_back::way_back;
 
 use super::load::{Case, has_all};

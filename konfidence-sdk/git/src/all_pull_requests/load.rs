@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::SignedDuration;
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::named::is_same_version;
-use konfidence_sdk_core::internal::proposed::{ClosedGate, GateReader, ProposedChange, StageAddress};
-use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
-use konfidence_sdk_core::internal::versions::{Change, Versions, committed_changes};
+use konfidence_sdk_core::kernel::retried::{JobAttempt, RetriedJob};
+use konfidence_sdk_core::marks::version_history::VersionHistory;
+use konfidence_sdk_core::release::named::is_same_version;
+use konfidence_sdk_core::release::proposed::{ClosedGate, GateReader, ProposedChange, StageAddress};
+use konfidence_sdk_core::release::versions::{Change, Versions, committed_changes};
 use konfidence_sdk_core::store::{ObjectRef, Query, StoreError};
 use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;

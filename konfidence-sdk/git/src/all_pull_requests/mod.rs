@@ -28,13 +28,13 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::clock::{SystemClock, after};
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::event::{Event, NoEvents};
-use konfidence_sdk_core::internal::proposed::GateReader;
-use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::ApiVerb::List;
+use konfidence_sdk_core::kernel::retried::{JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reconciler, Step,
     keys,
 };
+use konfidence_sdk_core::release::proposed::GateReader;
 use konfidence_sdk_core::store::{Namespace, StoreError};
 use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;

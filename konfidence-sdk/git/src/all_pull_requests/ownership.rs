@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::proposed::StageAddress;
+use konfidence_sdk_core::release::proposed::StageAddress;
 use konfidence_types::git::GitField;
 
 use crate::Changes;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::first_of;
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::proposed::{ClosedGate, ProposedChange};
-use konfidence_sdk_core::internal::versions::{abbreviated, tag};
+use konfidence_sdk_core::first_of;
+use konfidence_sdk_core::marks::version_history::VersionHistory;
+use konfidence_sdk_core::release::proposed::{ClosedGate, ProposedChange};
+use konfidence_sdk_core::release::versions::{abbreviated, tag};
 
 use super::MAX_PULL_REQUESTS;
 use super::load::{Case, View, has_all};

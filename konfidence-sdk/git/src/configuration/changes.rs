@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::marks::configuration::{KeyChange, StoredKey};
+use konfidence_sdk_core::marks::configuration::{KeyChange, StoredKey};
 
 use super::files::Pairs;
 use super::keys::{self, Keys};

@@ -23,9 +23,9 @@ pub(crate) mod text;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::configuration::{Comparison, id};
-use konfidence_sdk_core::internal::versions::Versions;
+use konfidence_sdk_core::marks::configuration::{Comparison, id};
 use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::release::versions::Versions;
 
 use self::changes::Timeline;
 use self::files::Pairs;

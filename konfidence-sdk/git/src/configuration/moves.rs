@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::marks::configuration::Move;
+use konfidence_sdk_core::marks::configuration::Move;
 use konfidence_types::git::GitField;
 
 use super::{MAX_COVERED, Revisions, Sides};

@@ -166,7 +166,7 @@ fn v70_other_layouts_are_compared_too() {
 fn v70_nobody_is_told_to_add_keys_to_a_deleted_file() {
     let (mut reading, _) = after(&[(DEV, "{tag: v2, a: 1, b: 2}")]);
     let key = &mut reading.comparison.as_mut().unwrap().keys[0];
-    (key.key, key.change) = (String::new(), konfidence_sdk_core::internal::marks::configuration::KeyChange::Removed);
+    (key.key, key.change) = (String::new(), konfidence_sdk_core::marks::configuration::KeyChange::Removed);
     assert!(reading.markdown().contains(&format!("these changes, delete `{PROD}`")), "{}", reading.markdown());
 
     let files = |texts: &[(&str, &str)]| texts.iter().map(|(file, text)| ((*file).into(), (*text).into())).collect();

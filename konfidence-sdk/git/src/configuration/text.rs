@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_base::first_of;
-use konfidence_sdk_core::internal::marks::configuration::{Comparison, KeyChange};
+use konfidence_sdk_core::marks::configuration::{Comparison, KeyChange};
 use konfidence_sdk_core::text::OneLine;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::ledger::{Arrival, Commit, ForcedMerge, ReleaseCommit};
-use konfidence_sdk_core::internal::proposed::StageAddress;
+use konfidence_sdk_core::marks::ledger::{Arrival, Commit, ForcedMerge, ReleaseCommit};
+use konfidence_sdk_core::release::proposed::StageAddress;
 use konfidence_sdk_core::text::OneLine;
 
 use super::release::link_to;

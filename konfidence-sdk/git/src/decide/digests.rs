@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::ledger::{Entry, Ledger};
-use konfidence_sdk_core::internal::versions::tag;
+use konfidence_sdk_core::marks::ledger::{Entry, Ledger};
+use konfidence_sdk_core::release::versions::tag;
 
 use crate::evidence::{Digest, ReleaseCheck, Row, State};
 use crate::fields;

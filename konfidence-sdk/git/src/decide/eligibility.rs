@@ -2,16 +2,16 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::holds::{Hold, Offer, promoted_by};
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
-use konfidence_sdk_core::internal::versions::{Change, Versions, committed_changes};
+use konfidence_sdk_core::deployers::Verdict;
+use konfidence_sdk_core::marks::holds::{Hold, Offer, promoted_by};
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::version_history::VersionHistory;
+use konfidence_sdk_core::marks::{ALLOWANCE, Allowance, Marked};
 use konfidence_sdk_core::release::eligibility::{
     AppFacts, Candidate, Consent, Effect, Histories, Objection, Origin, Settings, SourceHealth, Wait, objections,
     withdrawals,
 };
+use konfidence_sdk_core::release::versions::{Change, Versions, committed_changes};
 use konfidence_types::Conditions;
 use konfidence_types::deployer::DeployerReason::{ClusterUnreachable, Held, WaitingForPolicy};
 use kube::ResourceExt;

@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
-use konfidence_sdk_core::internal::marks::failures::FailedVersion;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::version_history::{Entry, VersionHistory};
-use konfidence_sdk_core::internal::versions::{Change, Versions, tag};
+use konfidence_sdk_core::marks::failures::FailedVersion;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::version_history::{Entry, VersionHistory};
 use konfidence_sdk_core::release::eligibility::DEFAULT_WAIT;
+use konfidence_sdk_core::release::versions::{Change, Versions, tag};
 use konfidence_types::delivery::ActiveVector;
 use konfidence_types::deployer::DeployerReason::VectorDeployed;
 

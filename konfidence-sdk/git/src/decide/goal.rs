@@ -1,6 +1,6 @@
 //! Which vector git is to have: the wanted one if it may enter the stage, or the active one after a failure (V6, V17, V21).
 
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Marked};
+use konfidence_sdk_core::marks::{ALLOWANCE, Marked};
 use konfidence_sdk_core::release::eligibility::{Candidate, Effect, Objection};
 use konfidence_types::deployer::DeployerReason::InvalidVector;
 

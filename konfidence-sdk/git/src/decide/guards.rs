@@ -1,7 +1,7 @@
 //! The commits that could lose data or a person's work, and so wait for `konfidence resume` (V5, V18, V22, V31).
 
 use konfidence_sdk_base::images::is_known_store;
-use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_sdk_core::release::way_back::{Flaw, way_back};
 use konfidence_types::deployer::DeployerReason::{InvalidLandscape, ReturnFailed};
 use konfidence_types::git::GitField;

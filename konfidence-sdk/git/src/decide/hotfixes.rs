@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::release::named::is_same_version;
 
 use super::release::keep_only_troubles_of;
 use crate::fields::{self, Values};

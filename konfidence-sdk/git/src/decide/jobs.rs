@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
+use konfidence_sdk_core::deployers::REQUESTED_AT;
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
 use konfidence_sdk_core::release::eligibility::{Histories, Origin};
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};

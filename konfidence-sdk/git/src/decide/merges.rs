@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
-use konfidence_sdk_core::internal::marks::ledger::AwaitedMerge;
+use konfidence_sdk_core::marks::ledger::AwaitedMerge;
 
 use super::eligibility;
 use crate::exchange::{Answer, is_open};

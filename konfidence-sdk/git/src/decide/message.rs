@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_base::first_of;
-use konfidence_sdk_core::internal::marks::{Marked, REQUESTED_BY, ROLLBACK};
-use konfidence_sdk_core::internal::versions::abbreviated;
+use konfidence_sdk_core::marks::{Marked, REQUESTED_BY, ROLLBACK};
+use konfidence_sdk_core::release::versions::abbreviated;
 use konfidence_sdk_core::text::OneLine;
 use konfidence_types::Stage;
 use konfidence_types::git::GitTarget;

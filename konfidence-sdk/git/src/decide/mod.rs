@@ -47,14 +47,13 @@ mod watching;
 mod writing;
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::clock::{MAX_CLOCK_SKEW, after};
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::MAX_CLOCK_SKEW;
-use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
-use konfidence_sdk_core::internal::marks::holds::HELD;
-use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
 use konfidence_sdk_core::kernel::{Guard, Plan, Step, Write};
+use konfidence_sdk_core::marks::holds::HELD;
+use konfidence_sdk_core::marks::{ABORTED, Abort, Marked};
 use konfidence_sdk_core::release::eligibility::Wait;
 use konfidence_sdk_core::store::{Key, Object, ObjectRef, ObjectStore};
 use konfidence_types::deployer::{DeployerEvent, DeployerReason};

@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::ledger::{LEDGER, Ledger};
-use konfidence_sdk_core::internal::marks::outages::{Cause, Outage};
 use konfidence_sdk_core::kernel::{Step, Write};
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::ledger::{LEDGER, Ledger};
+use konfidence_sdk_core::marks::outages::{Cause, Outage};
 
 use crate::access::repository_of;
 use crate::fault::Fault;

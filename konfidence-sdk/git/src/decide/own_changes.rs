@@ -10,13 +10,13 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::STYLE;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_STARTED;
-use konfidence_sdk_core::internal::marks::{MARK, Marked, RECALLED, Recall};
-use konfidence_sdk_core::internal::versions::committed_changes;
+use konfidence_sdk_core::deployers::STYLE;
 use konfidence_sdk_core::kernel::{Step, Write};
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::rollbacks::ROLLBACK_STARTED;
+use konfidence_sdk_core::marks::{MARK, Marked, RECALLED, Recall};
 use konfidence_sdk_core::release::recall::{self, DEFAULT_WATCH};
+use konfidence_sdk_core::release::versions::committed_changes;
 use konfidence_sdk_core::release::way_back::way_back;
 use konfidence_types::delivery::ActiveVector;
 

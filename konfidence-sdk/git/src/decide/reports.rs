@@ -1,7 +1,7 @@
 //! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
+use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::VectorDeployment;

@@ -1,8 +1,8 @@
 //! A rollback is a request until git has it: it ends if git gets another vector first, and it counts once it has arrived (V75).
 
-use konfidence_sdk_core::internal::marks::ledger::Overtaken;
-use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
-use konfidence_sdk_core::internal::marks::{Marked, ROLLED_BACK};
+use konfidence_sdk_core::marks::ledger::Overtaken;
+use konfidence_sdk_core::marks::rollbacks::Rollback;
+use konfidence_sdk_core::marks::{Marked, ROLLED_BACK};
 
 use crate::load::View;
 use crate::record::{Phase, Record};

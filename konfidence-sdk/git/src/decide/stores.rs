@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_base::images::is_known_store;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
-use konfidence_sdk_core::internal::marks::failures::DroppedStore;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::failures::DroppedStore;
+use konfidence_sdk_core::marks::ledger::Ledger;
 
 use crate::load::View;
 use crate::observe::{Kind, Observed, Sight};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::ledger::Ledger;
 
 use super::message::VECTOR;
 use super::{forms, release};

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
+use konfidence_sdk_core::deployers::Verdict;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::{Marked, UNPROVEN};
 use konfidence_types::GoDuration;
 use konfidence_types::deployer::DeployerReason::{
     ClusterUnreachable, Deploying, DeploymentStalled, Unconfirmed, Updating, VectorDeployed, WaitingForSync,

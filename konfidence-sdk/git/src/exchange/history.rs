@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk_core::internal::marks::version_history::{Departure, VersionHistory};
-use konfidence_sdk_core::internal::versions::{Versions, tag};
+use konfidence_sdk_core::marks::version_history::{Departure, VersionHistory};
 use konfidence_sdk_core::release::eligibility::{Histories, tags};
+use konfidence_sdk_core::release::versions::{Versions, tag};
 use konfidence_types::git::GitField;
 
 use super::rereading::{self, Ancestry};

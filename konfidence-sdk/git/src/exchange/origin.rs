@@ -126,9 +126,7 @@ mod tests {
             applied_paths: BTreeSet::new(),
             baseline: None,
             known: None,
-            recorded: Histories::of_own(
-                konfidence_sdk_core::internal::marks::version_history::VersionHistory::default(),
-            ),
+            recorded: Histories::of_own(konfidence_sdk_core::marks::version_history::VersionHistory::default()),
             older: Vec::new(),
             at_set_up: None,
             needed: Vec::new(),

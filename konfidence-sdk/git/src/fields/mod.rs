@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use aliases::OwnKeys;
 pub(crate) use form::{Form, is_chart, is_git_ref, is_listed_chart, is_pinned};
 use konfidence_sdk_base::located::{self, Content, Node};
-use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::release::named::is_same_version;
 use konfidence_types::git::{GitField, GitTarget};
 use locate::locate;
 pub(crate) use locate::without_updaters;

@@ -1,6 +1,6 @@
 //! The repository from which a file takes the image or the chart of a field (V80).
 
-use konfidence_sdk_core::internal::versions::{Versions, tag};
+use konfidence_sdk_core::release::versions::{Versions, tag};
 use konfidence_types::git::GitField;
 
 use super::form::{self, Form};

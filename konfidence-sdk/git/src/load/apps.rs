@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::marks::{Marked, UNPROVEN};
 use konfidence_sdk_core::store::{Key, StoreError, Strict};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GitTarget;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::stages::git_target;
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::release::stages::git_target;
 use konfidence_sdk_core::store::{Key, Query, StoreError, Strict};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GitTarget, RECORD_TAGS};

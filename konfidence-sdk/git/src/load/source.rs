@@ -4,20 +4,19 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::marks::holds::{HELD, OFFER, promoted_by};
-use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, ROLLBACK_REQUESTED, Rollback};
-use konfidence_sdk_core::internal::marks::{Marked, vector_history};
-use konfidence_sdk_core::internal::versions::Versions;
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::marks::holds::{HELD, OFFER, promoted_by};
+use konfidence_sdk_core::marks::rollbacks::{ROLLBACK_FROM, ROLLBACK_REQUESTED, Rollback};
+use konfidence_sdk_core::marks::{Marked, vector_history};
 use konfidence_sdk_core::promotion::Phase;
+use konfidence_sdk_core::release::versions::Versions;
 use konfidence_sdk_core::store::{Index, Query, StoreError, Strict};
-use konfidence_types::Conditions;
-use konfidence_types::VectorPromotion;
 use konfidence_types::condition_type::READY;
 use konfidence_types::deployer::DeployerReason::{
     ClusterUnreachable, GitFailed, Held, WaitingForMerge, WaitingForPolicy,
 };
 use konfidence_types::git::GitTarget;
+use konfidence_types::{Conditions, VectorPromotion};
 use kube::ResourceExt;
 
 use super::forms::{self, Clusters};

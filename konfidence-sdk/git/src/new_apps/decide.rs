@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::{Moves, foreign, merge, with};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::apps::APP;
 use konfidence_sdk_core::kernel::{Guard, OnFailure, Plan, Step, Write};
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::apps::APP;
 use konfidence_sdk_core::store::{Key, Namespace};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate, condition};

@@ -12,14 +12,14 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::{Event, NoEvents};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
-use konfidence_sdk_core::internal::stages::recorded_namespace;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Get, List};
+use konfidence_sdk_core::kernel::retried::{JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Reconciler,
     Report, domain_store, keys,
 };
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::release::stages::recorded_namespace;
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_ACCESS;

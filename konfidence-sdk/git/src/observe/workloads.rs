@@ -3,8 +3,8 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::pods::{self, Trouble};
-use konfidence_sdk_core::internal::workloads::{self, Lag};
+use konfidence_sdk_core::workloads::pods::{self, Trouble};
+use konfidence_sdk_core::workloads::{self, Lag};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -8,9 +8,9 @@ mod phase;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::marks::apps::Adoption;
-use konfidence_sdk_core::internal::marks::ledger::{Arrival, ForcedMerge, ReleaseCommit};
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
+use konfidence_sdk_core::marks::apps::Adoption;
+use konfidence_sdk_core::marks::ledger::{Arrival, ForcedMerge, ReleaseCommit};
+use konfidence_sdk_core::marks::version_history::VersionHistory;
 use konfidence_sdk_core::release::eligibility::Consent;
 use konfidence_types::delivery::DeploymentTarget;
 pub(crate) use phase::{Aborted, Event, Phase};

@@ -1,7 +1,7 @@
 //! The link to the changes of a component's source code (V41).
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::versions::{Change, tag};
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::release::versions::{Change, tag};
 
 use crate::versions::source_key;
 
@@ -34,7 +34,7 @@ pub(super) fn of(change: &Change, ledgers: &[&Ledger]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use konfidence_sdk_core::internal::versions::Versions;
+    use konfidence_sdk_core::release::versions::Versions;
 
     use super::*;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::ledger::{Commit, Entry, PASSED, pending_checks};
-use konfidence_sdk_core::internal::marks::{Abort, Marked, Recall, has_withdrawn, is_unproven, vector_history};
-use konfidence_sdk_core::internal::stages::Serving;
+use konfidence_sdk_core::marks::ledger::{Commit, Entry, PASSED, pending_checks};
+use konfidence_sdk_core::marks::{Abort, Marked, Recall, has_withdrawn, is_unproven, vector_history};
+use konfidence_sdk_core::release::stages::Serving;
 use konfidence_types::condition;
 use konfidence_types::condition_type::{READY, STALLED};
 use schemars::JsonSchema;

@@ -36,7 +36,7 @@ pub(crate) struct CheckEntry {
     /// The name by which commands and messages refer to it.
     name: String,
     /// How long it runs before the version becomes active. Absent: `5m` for a query, and otherwise until it has passed.
-    #[serde(rename = "for", default, deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
+    #[serde(rename = "for", default, deserialize_with = "konfidence_sdk_core::clock::durations::read_or_null")]
     #[schemars(with = "Option<String>")]
     duration: Option<GoDuration>,
     /// A query whose values must stay within limits. `${app}` and `${stage}` are filled in.

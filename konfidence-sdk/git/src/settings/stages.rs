@@ -34,16 +34,16 @@ macro_rules! stage_entry {
             auto_merge: bool,
             /// How long a release may take after its commit, such as `10m`.
             #[schemars(with = "Option<String>")]
-            #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read_or_null")]
+            #[serde(default, deserialize_with = "konfidence_sdk_core::clock::durations::read_or_null")]
             timeout: Option<konfidence_types::GoDuration>,
             /// How long a version has to run in the source stage before it enters this one, such as `1h`. Absent: two minutes,
             /// which a comment that names the version skips.
             #[schemars(with = "Option<String>")]
-            #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read")]
+            #[serde(default, deserialize_with = "konfidence_sdk_core::clock::durations::read")]
             soak: Option<konfidence_types::GoDuration>,
             /// How long after its activation a release is still reverted if its pods keep crashing. Absent: `10m`.
             #[schemars(with = "Option<String>")]
-            #[serde(default, deserialize_with = "konfidence_sdk_core::internal::durations::read")]
+            #[serde(default, deserialize_with = "konfidence_sdk_core::clock::durations::read")]
             watch: Option<konfidence_types::GoDuration>,
             /// Whether a version that fails here is held in all other stages, and not only in those that follow. Absent: yes.
             holds_others: Option<bool>,

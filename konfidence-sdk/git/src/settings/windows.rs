@@ -5,8 +5,8 @@ use std::fmt;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use konfidence_sdk_base::document::Mistake;
-use konfidence_sdk_core::internal::calendar::Calendar;
 use konfidence_sdk_core::kernel::schedule::{self, Schedule};
+use konfidence_sdk_core::release::calendar::Calendar;
 use konfidence_types::GoDuration;
 use konfidence_types::policy::{Gate, Window};
 use schemars::JsonSchema;
@@ -29,7 +29,7 @@ pub(crate) struct WindowEntry {
     schedule: String,
     /// How long it stays open, such as `7h`.
     #[schemars(with = "String")]
-    #[serde(deserialize_with = "konfidence_sdk_core::internal::durations::read")]
+    #[serde(deserialize_with = "konfidence_sdk_core::clock::durations::read")]
     duration: GoDuration,
     /// The IANA time zone of the schedule. Absent: UTC.
     time_zone: Option<String>,

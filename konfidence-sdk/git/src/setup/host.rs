@@ -1,6 +1,6 @@
 //! What the protection of a branch and the permissions of a token mean for a project's stages (V55).
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_types::git::GitTarget;
 
 use self::HostFinding::{Broken, Fine, NotChecked, Warning};

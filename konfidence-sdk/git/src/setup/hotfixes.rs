@@ -1,6 +1,6 @@
 //! The hotfixes that a promotion would replace, as far as the records of its Stages show that (V25).
 
-use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::release::named::is_same_version;
 use konfidence_types::delivery::DeploymentTarget;
 
 use crate::fields;

@@ -18,9 +18,9 @@ use std::time::Duration;
 use appliers::Appliers;
 pub use hotfixes::{ReplacedHotfix, replaced_hotfixes};
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-pub use konfidence_sdk_core::internal::named::Choices;
 use konfidence_sdk_core::kernel::Reader;
+use konfidence_sdk_core::marks::ledger::Ledger;
+pub use konfidence_sdk_core::release::named::Choices;
 use konfidence_sdk_core::store::StoreError;
 use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;
@@ -41,6 +41,8 @@ use crate::{Files, Git, GitStore, Remote, access, fields, load};
 
 /// What the command, the console and the SDK's entry need. It is not promised to other programs.
 pub mod internal {
+    pub use konfidence_sdk_base::document::is_empty as is_empty_file;
+
     pub use super::appliers::Appliers;
     pub use super::apps::*;
     pub use super::host::{BranchRules, HostFinding, HostSetup};
@@ -55,7 +57,6 @@ pub mod internal {
     pub use crate::new_apps::APPS_JOINED;
     pub use crate::review::{Concerns, LandscapeStage, Review, RollbackReason, Run, review};
     pub use crate::signals::{OutageCause, Signals, failed_release};
-    pub use konfidence_sdk_base::document::is_empty as is_empty_file;
 
     /// The commit that an image names in its labels.
     pub mod provenance {

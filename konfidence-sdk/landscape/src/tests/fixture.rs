@@ -7,8 +7,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
-use konfidence_sdk_core::internal::fixture;
-use konfidence_sdk_core::kernel::{Interrupted, KindTable, Outcome, Reader, Reconciler};
+use konfidence_sdk_core::kernel::{Interrupted, KindTable, Outcome, Reader, Reconciler, fixture};
 use konfidence_sdk_core::store::{
     FaultyStore, Key, MemoryStore, Object, ObjectStore, Precondition, Query, RecordingStore, StaleStore, StoreError,
 };

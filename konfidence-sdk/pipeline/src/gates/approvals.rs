@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use konfidence_types::pipeline::{
     Approval, ApprovalPolicy, ApprovalState, ApprovedReason, CountedReason, Decision, Preparation, Vote,
 };

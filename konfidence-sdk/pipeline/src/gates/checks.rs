@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::{after, trusted};
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use konfidence_types::pipeline::{ChecksReason, Image, VulnerabilityCheck};
 use serde_json::{Value, json};
 

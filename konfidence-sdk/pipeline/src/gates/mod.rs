@@ -14,8 +14,8 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::calendar::Calendar;
 use konfidence_sdk_core::kernel::is_controlled_by;
+use konfidence_sdk_core::release::calendar::Calendar;
 use konfidence_types::pipeline::{Environment, EvidenceReason, HistoryEntry, Order, Preparation, Product, Serving};
 use kube::core::ResourceExt;
 

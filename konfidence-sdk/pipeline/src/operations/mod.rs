@@ -11,6 +11,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use konfidence_sdk_core::kernel::{Fact, Reader, found, operate};
+use konfidence_sdk_core::registry::Digest;
+use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Query};
 use konfidence_types::pipeline::{
     Approval, ApprovalSpec, Approver, CountedReason, Decision, Mode, Order, Preparation, Serving, annotation, label,
 };
@@ -25,10 +28,6 @@ pub use self::refusal::Refusal;
 use super::gates::candidate::{is_own, newest};
 use super::gates::{Stage, approvals};
 use super::{Pipelines, ViewStore, indexes};
-use konfidence_sdk_core::internal::found;
-use konfidence_sdk_core::kernel::{Fact, Reader, operate};
-use konfidence_sdk_core::registry::Digest;
-use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Query};
 
 /// Maximum number of characters in the comment of a vote.
 const MAX_COMMENT: usize = 1024;

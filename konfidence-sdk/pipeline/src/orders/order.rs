@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::cut;
-use konfidence_sdk_core::internal::not_live;
+use konfidence_sdk_core::kernel::private::not_live;
 use konfidence_sdk_core::kernel::{
     Facts, LiveChecks, Notes, OnFailure, Plan, Seen, Step, Then, Write, controller_reference, is_controlled_by,
 };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::not_live;
+use konfidence_sdk_core::kernel::private::not_live;
 use konfidence_sdk_core::kernel::{Facts, LiveChecks, Notes, Plan, Step, Write};
 use konfidence_sdk_core::registry::cosign::{self, Statement};
 use konfidence_sdk_core::registry::{Digest, Location, RegistryExt};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::calendar::{Calendar, INVALID};
 use konfidence_sdk_core::kernel::{Changed, Keys, Notes, Plan};
+use konfidence_sdk_core::release::calendar::{Calendar, INVALID};
 use konfidence_sdk_core::store::{Key, Query, StoreError};
 use konfidence_types::pipeline::argocd::AppProject;
 use konfidence_types::pipeline::condition_type::READY;

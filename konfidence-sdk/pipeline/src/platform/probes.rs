@@ -5,9 +5,8 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::value_of;
 use konfidence_sdk_core::kernel::{Facts, LiveChecks, Notes, Plan, Seen, Step, Write};
-use konfidence_sdk_core::registry::{self, Location, RegistryError};
+use konfidence_sdk_core::registry::{self, Location, RegistryError, value_of};
 use konfidence_sdk_core::store::{Key, StoreError};
 use konfidence_types::pipeline::{
     AccessReason, Cluster, ClusterSpec, Conditions, IN_CLUSTER_SERVER, PlatformReason, Registry, SecretKeyRef, label,

@@ -1,7 +1,7 @@
 //! Requests to a registry as data, and the one place that carries them out.
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::UNKNOWN_KEY;
+use konfidence_sdk_core::kernel::private::UNKNOWN_KEY;
 use konfidence_sdk_core::registry::cosign::{self, Expected, Statement, VerifyError};
 use konfidence_sdk_core::registry::{Cryptography, Digest, Location, PublicKey, Registry, RegistryExt};
 use konfidence_types::pipeline::{EvidenceReason, Severity};

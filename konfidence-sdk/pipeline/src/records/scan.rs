@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::registry::cosign::Attestation;
 use konfidence_types::pipeline::Severity;
 use serde_json::Value;

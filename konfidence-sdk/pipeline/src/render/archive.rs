@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Component, Path};
 
 use flate2::Compression;
-use konfidence_sdk_core::internal::archive::{self, Owner};
+use konfidence_sdk_core::registry::archive::{self, Owner};
 use konfidence_sdk_core::text::decode;
 
 use super::{MAX_BYTES, yaml};

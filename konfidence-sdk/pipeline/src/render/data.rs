@@ -1,6 +1,6 @@
 //! The objects with data, which Argo CD must not prune when a later revision lacks them (K124).
 
-use konfidence_sdk_core::internal::stores::{holds_data, installs};
+use konfidence_sdk_core::stores::{holds_data, installs};
 
 use super::path::{Element, Path};
 use super::yaml::{Node, Scalar};

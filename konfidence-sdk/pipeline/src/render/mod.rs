@@ -25,7 +25,7 @@ pub(super) mod yaml;
 use std::sync::Arc;
 
 use konfidence_sdk_core::helm::{Helm, Release};
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 use konfidence_sdk_core::registry::{Artifact, Bytes, Digest, Location, Registry, RegistryExt, media_type};
 use konfidence_types::pipeline::{HelmRender, Image, Layout, PipelineEvent, Product};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::respelling::in_standard_yaml;
+use konfidence_sdk_core::respelling::in_standard_yaml;
 use serde_json::Value;
 
 use super::archive;

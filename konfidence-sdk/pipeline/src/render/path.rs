@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use konfidence_sdk_core::internal::path::{self, Segment};
+use konfidence_sdk_core::path::{self, Segment};
 
 use super::yaml::{MAX_DEPTH, Node, Scalar};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::list;
 
 use super::yaml::Node;
 

@@ -10,7 +10,7 @@ use std::fmt::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use konfidence_sdk_core::internal::respelling::respell;
+use konfidence_sdk_core::respelling::respell;
 use serde_json::Value;
 use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, Tag};
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::calendar::Calendar;
-use konfidence_sdk_core::internal::is_out_of_scope;
+use konfidence_sdk_core::kernel::private::is_out_of_scope;
 use konfidence_sdk_core::kernel::{Seen, is_controlled_by};
+use konfidence_sdk_core::release::calendar::Calendar;
 use konfidence_sdk_core::store::{Key, Listed, Object, ObjectStore, Query, StoreError};
 use konfidence_types::pipeline::argocd::{AppProject, Application};
 use konfidence_types::pipeline::{AccessReason, Approval, Cluster, Order, Preparation, Product, Serving};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::retried::{Interrupted, RetriedJob};
+use konfidence_sdk_core::kernel::retried::{Interrupted, RetriedJob};
 use konfidence_sdk_core::kernel::{BackOff, LiveChecks, Plan, Step};
 use konfidence_sdk_core::registry::Location;
 use konfidence_types::pipeline::EvidenceReason;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::fixture::{items, text};
+use konfidence_sdk_core::kernel::fixture::{items, text};
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::{ChangeType, Document};
 use konfidence_sdk_sim::{Checker, Observed, Pass, Violation, violates};

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::ManualClock;
-use konfidence_sdk_core::internal::fixture::{items, text};
+use konfidence_sdk_core::kernel::fixture::{items, text};
 use konfidence_sdk_core::registry::memory::Fault;
 use konfidence_sdk_core::registry::{Artifact, Digest};
 use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Version};

@@ -1,7 +1,7 @@
 //! Random worlds of both plugs, the traces that show what ten of the rules prevent, and the simulated Argo CD.
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::argocd::HEALTH;
 use konfidence_sdk_sim::internal::{Next, next};
 use konfidence_sdk_sim::{Plug, Scenario, SimStep, Survey, Violation, World};

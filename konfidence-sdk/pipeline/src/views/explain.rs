@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::{promote_order, why_not_open};
+use konfidence_sdk_core::kernel::private::{promote_order, why_not_open};
 use konfidence_sdk_core::kernel::{Fact, FactState};
 use konfidence_sdk_core::store::{Key, ObjectRef};
 use konfidence_types::Condition;

@@ -5,7 +5,7 @@ pub mod flux;
 mod worlds;
 
 #[cfg(feature = "internal")]
-pub use konfidence_sdk_core::internal::fixture;
+pub use konfidence_sdk_core::kernel::fixture;
 
 #[cfg(any(test, feature = "worlds"))]
 pub use self::worlds::*;

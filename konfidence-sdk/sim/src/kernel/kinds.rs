@@ -5,8 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use futures::FutureExt;
-use konfidence_sdk_core::internal::simulated;
-use konfidence_sdk_core::kernel::{Changed, Domain, Keys, KindUse, KindVisitor, Reader};
+use konfidence_sdk_core::kernel::{Changed, Domain, Keys, KindUse, KindVisitor, Reader, simulated};
 use konfidence_sdk_core::store::engine::{Collection, Document};
 use konfidence_sdk_core::store::{Object, ObjectStore, StaleStore};
 

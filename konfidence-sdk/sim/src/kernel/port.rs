@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Wake, Waker};
 
 use futures::channel::oneshot;
-use konfidence_sdk_core::internal::simulated::Jobs;
+use konfidence_sdk_core::kernel::simulated::Jobs;
 use konfidence_sdk_core::kernel::{Background, DomainKey};
 
 /// A request and the channel that gives it its turn.

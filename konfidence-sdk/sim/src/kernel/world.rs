@@ -8,7 +8,7 @@ use std::task::Poll;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::event::RecordedEvents;
-use konfidence_sdk_core::internal::simulated;
+use konfidence_sdk_core::kernel::simulated;
 use konfidence_sdk_core::store::MemoryStore;
 
 use super::controller::Controller;

@@ -3,7 +3,7 @@
 use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::ManualClock;
-use konfidence_sdk_core::internal::fixture;
+use konfidence_sdk_core::kernel::fixture;
 use konfidence_sdk_core::store::{MemoryStore, ObjectStore};
 use konfidence_types::kratix::{
     HEALTH_CHECKS_SUCCEEDED, MANUAL_RECONCILIATION, PROMISE_NAME, RESOURCE_NAME, UPGRADE_SUCCEEDED,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::simulated;
+use konfidence_sdk_core::kernel::simulated;
 use konfidence_sdk_core::store::Key;
 use konfidence_sdk_core::store::engine::ChangeType;
 use konfidence_types::{VectorPromotion, VectorPromotionConfig};

@@ -1,6 +1,6 @@
 //! Necessity of every trigger: without resyncs, a change that queues no key leaves work undone.
 
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 
 use crate::kernel::run::drive;
 use crate::promotion::UserAction;

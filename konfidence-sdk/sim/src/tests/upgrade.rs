@@ -1,8 +1,8 @@
 //! Worlds of upgrades.
 
-use konfidence_sdk_core::internal::simulated;
 use std::collections::BTreeSet;
 
+use konfidence_sdk_core::kernel::simulated;
 use konfidence_types::upgrade::{UpgradeRun, annotation};
 
 use crate::kernel::run::{drive, play};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::stages::recorded_namespace;
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::release::stages::recorded_namespace;
 use konfidence_sdk_git::project::internal::{AUTO_JOIN, Changes, Expansion, GIT_SETUP, flow_of, recorded};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, annotation};

@@ -11,7 +11,7 @@ mod teardown;
 use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk_core::internal::stages::is_of_app;
+use konfidence_sdk_core::release::stages::is_of_app;
 use konfidence_sdk_git::project::{Choices, TEMPLATE};
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::GIT_TYPE;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::stages::is_of_app;
+use konfidence_sdk_core::release::stages::is_of_app;
 use konfidence_sdk_git::project::Project as ProjectFile;
 use konfidence_types::VectorPromotionConfig;
 use konfidence_types::delivery::DeploymentTarget;

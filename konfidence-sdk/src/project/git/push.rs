@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::marks::is_active;
-use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::marks::is_active;
 use konfidence_sdk_core::registry::{Reference, RegistryExt, vector};
+use konfidence_sdk_core::release::named::is_same_version;
 use konfidence_sdk_git::project::{Choices, TEMPLATE, Versions, named, versions_in_content, versions_in_name};
 use konfidence_types::{SourceRef, VectorPromotionConfig, VectorTemplate};
 

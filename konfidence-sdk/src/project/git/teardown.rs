@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_git::project::TEMPLATE;
 use konfidence_sdk_git::project::internal::{
     AUTO_JOIN, FROM_FILE, GIT_SETUP, close_pull_request, observer_role, open_pull_request, refresh_role,

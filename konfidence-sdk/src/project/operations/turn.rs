@@ -7,7 +7,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use konfidence_sdk_application::services::{Move, Turn};
 use konfidence_sdk_core::condition::{to_the_second, with};
-use konfidence_sdk_core::internal::marks::incidents::{RERUN_REQUESTED, hook_failure};
+use konfidence_sdk_core::marks::incidents::{RERUN_REQUESTED, hook_failure};
 use konfidence_types::delivery::condition_type::HOOK_FAILED;
 use konfidence_types::{Condition, Conditions, GoDuration, Stage, VectorTemplate};
 use kube::ResourceExt;

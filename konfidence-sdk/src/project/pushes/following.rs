@@ -1,7 +1,7 @@
 //! One vector on its way through the stages, until it fails or needs a person (D13, D109).
 
 use konfidence_sdk_application::services::Origins;
-use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::marks::Abort;
 use konfidence_sdk_delivery::remote::where_to_look;
 use konfidence_types::cluster::ClusterReason::{
     self, ClusterChanged, HubDiffers, NamespaceNotAllowed, Removed, UnknownCluster, VersionSkew,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use konfidence_sdk_application::config::is_template_of_pushes;
 use konfidence_sdk_application::services::{Origins, hotfix_version};
-use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
+use konfidence_sdk_core::marks::{Marked, ROLLBACK};
 use konfidence_sdk_core::policy::{self, StageName};
 use konfidence_sdk_core::promotion::{Asked, Phase, split_vector};
 use konfidence_sdk_core::release::eligibility::consent::version_of;

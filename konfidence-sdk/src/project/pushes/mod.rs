@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use konfidence_sdk_application::services::Origins;
 use konfidence_sdk_application::setup::TEMPLATE;
-use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
+use konfidence_sdk_core::marks::incidents::is_rollback_stuck;
 use konfidence_sdk_core::policy::{self, Policies, StageName};
 use konfidence_sdk_core::promotion::{self, Promotions, requires_approval};
 use konfidence_types::condition_type::READY;

@@ -3,7 +3,7 @@
 //! It is a report that no gate asks for. Admission checks its author, and nobody can change or delete it.
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::naming::fnv;
 use konfidence_types::policy::{Author, GateRecord, GateRecordSpec, RecordType};
 use kube::ResourceExt;

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::versions::in_words;
+use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_core::promotion::split_vector;
+use konfidence_sdk_core::release::versions::in_words;
 use konfidence_types::Stage;
 use konfidence_types::pushes::Origin;
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::holds::is_renewal;
+use konfidence_sdk_core::marks::holds::is_renewal;
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use konfidence_sdk_core::internal::marks::holds::Hold;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::rollbacks::ROLLBACK_STARTED;
-use konfidence_sdk_core::internal::marks::{Abort, Marked, Recall, is_active};
-use konfidence_sdk_core::internal::versions::{Versions, abbreviated, committed_changes, tag};
+use konfidence_sdk_core::marks::holds::Hold;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::rollbacks::ROLLBACK_STARTED;
+use konfidence_sdk_core::marks::{Abort, Marked, Recall, is_active};
+use konfidence_sdk_core::release::versions::{Versions, abbreviated, committed_changes, tag};
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, RETURNED};
 use konfidence_types::deployer::DeployerReason::{ChangedInGit, WaitingForMerge};

@@ -1,10 +1,10 @@
 //! Which of the promotions that wait for a Stage a person is asked about (V43).
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::marks::holds::OFFER;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::{Abort, Marked, ROLLBACK, awaits_source, has_withdrawn};
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::marks::holds::OFFER;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::{Abort, Marked, ROLLBACK, awaits_source, has_withdrawn};
 use konfidence_sdk_core::release::eligibility::{FAILING, Wait};
 use konfidence_types::condition_type::STALLED;
 use konfidence_types::{Stage, VectorPromotion};

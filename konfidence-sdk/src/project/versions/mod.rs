@@ -26,12 +26,13 @@ mod whole_stage;
 use std::sync::Arc;
 
 use konfidence_sdk_core::indexes::PROMOTIONS_BY_TARGET;
-use konfidence_sdk_core::internal::marks::Abort;
-pub use konfidence_sdk_core::internal::marks::configuration::KeyChange;
-use konfidence_sdk_core::internal::marks::holds::promoted_by;
-pub use konfidence_sdk_core::internal::marks::ledger::Commit;
-pub use konfidence_sdk_core::internal::versions::{Change, Versions};
+use konfidence_sdk_core::marks::Abort;
+pub use konfidence_sdk_core::marks::configuration::KeyChange;
+use konfidence_sdk_core::marks::holds::promoted_by;
+pub use konfidence_sdk_core::marks::ledger::Commit;
 use konfidence_sdk_core::promotion::{Overview, Phase};
+pub use konfidence_sdk_core::release::versions::{Change, Versions};
+pub use konfidence_sdk_git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
 use konfidence_sdk_git::project::internal::{LandscapeStage, review};
 use konfidence_types::{Stage, VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
@@ -47,7 +48,6 @@ use super::entry::Entry;
 use super::{Place, Project, ProjectError, ReleaseStore};
 use crate::policy::StageGates;
 use crate::store::{Key, Query, StoreError};
-pub use konfidence_sdk_git::project::internal::{ChangedKey, Configuration, Review, RollbackReason, Run};
 
 /// Helpers for Konfidence's own command line and web console. They are not a stable API, and may change in any release.
 #[doc(hidden)]
@@ -60,20 +60,20 @@ pub mod internal {
 
     /// Returns whether `stage` tracks a single app of a project that lists `apps`. Such a Stage is named after its app.
     pub fn is_of_app(stage: &konfidence_types::Stage) -> bool {
-        use konfidence_sdk_core::internal::marks::{Marked, apps};
+        use konfidence_sdk_core::marks::{Marked, apps};
         stage.has(&apps::IN_GIT)
     }
 
     /// Returns whether `stage` is read-only because another tool, such as Flux's image automation, updates its versions
     /// in git.
     pub fn is_read_only(stage: &konfidence_types::Stage) -> bool {
-        konfidence_sdk_core::internal::marks::apps::InGit::of(stage).is_read_only
+        konfidence_sdk_core::marks::apps::InGit::of(stage).is_read_only
     }
 
     /// Returns whether `stage` is released through git, judging only by what the controllers have recorded on the
     /// Stage.
     pub fn is_through_git(stage: &konfidence_types::Stage) -> bool {
-        use konfidence_sdk_core::internal::marks::{Marked, apps, ledger};
+        use konfidence_sdk_core::marks::{Marked, apps, ledger};
         stage.has(&ledger::LEDGER) || stage.has(&apps::IN_GIT)
     }
 }

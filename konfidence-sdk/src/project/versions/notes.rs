@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::first_of;
-use konfidence_sdk_core::internal::marks::Abort;
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::versions::in_words;
+use konfidence_sdk_core::first_of;
+use konfidence_sdk_core::marks::Abort;
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::release::versions::in_words;
 use konfidence_sdk_git::project::internal::{APPS_JOINED, describe_grant_expiry, flow_of};
 use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, RETURNED};

@@ -1,11 +1,11 @@
 //! What people are told about a rollback that git has yet to get, or that has ended without effect (V78).
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::marks::apps::ADOPTED;
-use konfidence_sdk_core::internal::marks::holds::promoted_by;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git};
-use konfidence_sdk_core::internal::marks::{Abort, Marked, REQUESTED_BY, is_rolled_back};
+use konfidence_sdk_core::marks::apps::ADOPTED;
+use konfidence_sdk_core::marks::holds::promoted_by;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git};
+use konfidence_sdk_core::marks::{Abort, Marked, REQUESTED_BY, is_rolled_back};
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_types::deployer::DeployerReason::WaitingForMerge;
 use konfidence_types::git::COMMIT;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_core::indexes::{CONFIGS_BY_TARGET, PROMOTIONS_BY_TARGET};
-use konfidence_sdk_core::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, is_on_its_way};
-use konfidence_sdk_core::internal::marks::version_history::VersionHistory;
-use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK, is_rolled_back};
-use konfidence_sdk_core::internal::named::is_same_version;
-use konfidence_sdk_core::internal::versions::{committed_changes, tag};
+use konfidence_sdk_core::marks::rollbacks::{ROLLBACK_FROM, Rollback, is_on_its_way};
+use konfidence_sdk_core::marks::version_history::VersionHistory;
+use konfidence_sdk_core::marks::{Marked, ROLLBACK, is_rolled_back};
 use konfidence_sdk_core::promotion::{Overrule, Phase};
+use konfidence_sdk_core::release::named::is_same_version;
+use konfidence_sdk_core::release::versions::{committed_changes, tag};
 use konfidence_types::{VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 

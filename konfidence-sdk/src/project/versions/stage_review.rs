@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::apps::ADOPTED;
-use konfidence_sdk_core::internal::marks::rollbacks::Rollback;
-use konfidence_sdk_core::internal::marks::{Marked, is_rolled_back};
+use konfidence_sdk_core::marks::apps::ADOPTED;
+use konfidence_sdk_core::marks::rollbacks::Rollback;
+use konfidence_sdk_core::marks::{Marked, is_rolled_back};
 use konfidence_sdk_core::promotion::{Phase, conditions_of, gate_is_open, needs_approval};
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;

@@ -1,7 +1,7 @@
 //! How one Stage is doing. The status, the command and the console all take it from here (V136).
 
-use konfidence_sdk_core::internal::marks::Abort;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::Abort;
+use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_core::policy::{failed_watch, is_marked};
 use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::apps::{ADOPTED, InGit};
-use konfidence_sdk_core::internal::marks::holds::is_renewal;
-use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
-use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_core::marks::apps::{ADOPTED, InGit};
+use konfidence_sdk_core::marks::holds::is_renewal;
+use konfidence_sdk_core::marks::{Marked, ROLLBACK};
+use konfidence_sdk_core::release::named::is_same_version;
 use konfidence_types::{VectorPromotion, VectorTemplate};
 use kube::ResourceExt;
 use schemars::JsonSchema;

@@ -1,6 +1,6 @@
 //! Each rule of the way back is taken out in turn, and the judge has to notice that in a sequence which is safe with the rule.
 
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 
 use super::events::Event::{self, *};
 use super::explore::replay;

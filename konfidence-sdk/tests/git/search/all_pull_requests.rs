@@ -4,7 +4,7 @@ use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::Runner;
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::project::{Place, Request};
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_git::{AllPullRequests, GitReleases, PullRequest, Settings};
 use serde_json::{Value, json};
 

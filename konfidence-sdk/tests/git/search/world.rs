@@ -17,7 +17,7 @@ use konfidence_sdk::store::{MemoryStore, Namespace, ObjectStore, Query};
 use konfidence_sdk::types::delivery::{DeploymentTarget, StageVersion, VectorActivation, VectorDeployment};
 use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
-use konfidence_sdk_core::internal::annotations::unknown_annotations;
+use konfidence_sdk_core::marks::unknown::unknown_annotations;
 use konfidence_sdk_core::policy::{Checks, Policies};
 use konfidence_sdk_core::store::engine::{self, Collection, Engine, Options};
 use konfidence_sdk_delivery::{self as delivery, Delivery};

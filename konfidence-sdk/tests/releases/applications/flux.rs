@@ -11,7 +11,7 @@ use konfidence_sdk::clock::Clock;
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
 use konfidence_sdk::store::{Namespace, Object};
 use konfidence_sdk_application::format::{ARTIFACT, CONFIG};
-use konfidence_sdk_core::internal::archive;
+use konfidence_sdk_core::registry::archive;
 use konfidence_sdk_core::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk_deployer::VectorSource;
 use konfidence_sdk_sim::internal::flux::{self, Outcome};

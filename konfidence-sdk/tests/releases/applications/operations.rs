@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::kernel::Classified;
 use konfidence_sdk::project::pushes::Pushes;
-use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED};
+use konfidence_sdk_core::marks::{ABORTED, ACCEPTED};
 use konfidence_sdk_core::policy::internal::accept_adoption;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::history::StageHistory;

@@ -8,7 +8,7 @@
 mod model;
 mod server;
 
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 
 use super::world::*;
 

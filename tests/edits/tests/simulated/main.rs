@@ -16,7 +16,7 @@ use edit_sequences::simulated::{Saved, Simulated};
 use edit_sequences::{App, Edit, Event, Fault, Form, Judge, Played, Sequence, Stage, Step, play};
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use serde_json::json;
 
 /// Plays these seeds, or those of `KONFIDENCE_SEEDS`, such as `100..200`.

@@ -2,7 +2,7 @@
 
 use edit_sequences::simulated::Simulated;
 use edit_sequences::{App, Edit, Event, Fault, Form, Sequence, Stage, play};
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::fixture::NamedObjects;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};

@@ -1,9 +1,9 @@
 //! The transitions of an attempt, which `record/attempt.rs` lists (D23 to D35).
 
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::deployers::source::RETRIES;
-use konfidence_sdk_core::internal::retried::JobAttempt;
+use konfidence_sdk_core::deployers::Verdict;
+use konfidence_sdk_core::deployers::source::RETRIES;
+use konfidence_sdk_core::kernel::retried::JobAttempt;
 use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, ReturnFailed, VectorUnreadable};
 
 use super::pass::{GRACE, Pass};

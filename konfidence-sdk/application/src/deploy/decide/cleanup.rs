@@ -1,8 +1,8 @@
 //! What is done to live objects after Flux has been given a vector: stuck pods, dropped objects, and marks (D78, D92, D162).
 
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::list;
-use konfidence_sdk_core::internal::pods::cause;
+use konfidence_sdk_core::list;
+use konfidence_sdk_core::workloads::pods::cause;
 use konfidence_types::deployer::COPY_LABEL;
 use konfidence_types::deployer::DeployerEvent::ObjectsKept;
 

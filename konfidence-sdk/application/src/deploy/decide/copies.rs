@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_types::delivery::ActivationPhase::InProgress;
 use konfidence_types::delivery::VectorActivation;
 use konfidence_types::deployer::COPY_LABEL;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::list;
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
-use konfidence_sdk_core::internal::pods::crash_loop;
+use konfidence_sdk_core::list;
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
+use konfidence_sdk_core::workloads::pods::crash_loop;
 
 use super::pass::Pass;
 use super::{install, observation};

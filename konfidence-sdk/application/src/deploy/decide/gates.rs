@@ -1,7 +1,7 @@
 //! What the policies of a Stage allow an attempt: its first change, and its settle (D41, D42, D57).
 
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, MARK, Marked};
+use konfidence_sdk_core::deployers::Verdict;
+use konfidence_sdk_core::marks::{ALLOWANCE, Allowance, MARK, Marked};
 use konfidence_types::delivery::ActivationReason::Settling;
 use konfidence_types::deployer::DeployerReason::WaitingForPolicy;
 use kube::ResourceExt;

@@ -2,8 +2,8 @@
 //! One that has failed can be tried again (D286).
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::incidents::RERUN;
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::incidents::RERUN;
 use serde_json::Value;
 
 use super::pass::Pass;

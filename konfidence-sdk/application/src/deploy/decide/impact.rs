@@ -5,9 +5,9 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::cut;
-use konfidence_sdk_core::internal::deployers::source::RETRIES;
-use konfidence_sdk_core::internal::first_of;
-use konfidence_sdk_core::internal::marks::{ACCEPTED, Acceptance, Marked};
+use konfidence_sdk_core::deployers::source::RETRIES;
+use konfidence_sdk_core::first_of;
+use konfidence_sdk_core::marks::{ACCEPTED, Acceptance, Marked};
 use konfidence_types::deployer::DeployerReason::VectorUnreadable;
 use konfidence_types::extension::ADOPTED;
 

@@ -1,8 +1,8 @@
 //! What follows the deletion of a Stage or of its project: the application keeps running, and Flux lets go of it (D30, D288).
 
+use konfidence_sdk_core::deployers::workload::{self, WorkloadKind};
+use konfidence_sdk_core::deployers::{STYLE, spec};
 use konfidence_sdk_core::event::{Event, Severity};
-use konfidence_sdk_core::internal::deployers::workload::{self, WorkloadKind};
-use konfidence_sdk_core::internal::deployers::{STYLE, spec};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Key, ObjectRef, Version};
 use konfidence_types::Stage;

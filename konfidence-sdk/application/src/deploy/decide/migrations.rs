@@ -2,8 +2,8 @@
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_types::deployer::DeployerEvent::MigrationSucceeded;
 use konfidence_types::deployer::DeployerReason::WaitingForMigration;
 

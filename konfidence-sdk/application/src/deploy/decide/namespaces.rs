@@ -2,7 +2,7 @@
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_types::deployer::DeployerReason::{InvalidLandscape, InvalidVector};
 
 use super::pass::Pass;

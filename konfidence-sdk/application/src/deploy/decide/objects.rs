@@ -2,9 +2,8 @@
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::deployers::spec;
-use konfidence_sdk_core::internal::deployers::workload::{self, WorkloadKind};
+use konfidence_sdk_core::deployers::workload::{self, WorkloadKind};
+use konfidence_sdk_core::deployers::{Verdict, spec};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Key, Version};
 use konfidence_types::deployer::DeployerReason::{FluxMissing, NameOccupied};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
+use konfidence_sdk_core::deployers::workload::WorkloadKind;
 
 use super::pass::{GRANT, PATIENCE, Pass};
 use crate::deploy::flux::{Role, Slot};

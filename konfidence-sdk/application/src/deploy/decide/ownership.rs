@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 
 use super::pass::Pass;
 use crate::deploy::live::{JOBS, ObjectName, SERVICES};

@@ -8,19 +8,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::deployers::{STYLE, Verdict, write_id};
 use konfidence_sdk_core::event::{Event, Severity};
-use konfidence_sdk_core::internal::deployers::{STYLE, Verdict, write_id};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::remote::ACTIVATED;
 use konfidence_sdk_core::kernel::{Facts, Plan, Task};
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::remote::ACTIVATED;
 use konfidence_sdk_core::store::ObjectRef;
 use konfidence_types::GoDuration;
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::extension::DRAIN_PERIOD;
 
 use crate::deploy::Applications;
-use crate::deploy::live::{Access, Change, Listed, Look, ObjectName};
-use crate::deploy::live::{DAEMON_SETS, DEPLOYMENTS, JOBS, PODS, SECRETS, STATEFUL_SETS};
+use crate::deploy::live::{
+    Access, Change, DAEMON_SETS, DEPLOYMENTS, JOBS, Listed, Look, ObjectName, PODS, SECRETS, STATEFUL_SETS,
+};
 use crate::deploy::load::View;
 use crate::deploy::record::{Record, Release, Return, Way};
 use crate::deploy::steps::{self, Step};

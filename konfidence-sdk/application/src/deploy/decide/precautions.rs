@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::pods::cause;
+use konfidence_sdk_core::workloads::pods::cause;
 use serde_json::Value;
 
 use super::pass::{Awaiting, PATIENCE, Pass};
@@ -14,8 +14,7 @@ use crate::deploy::live::{CLAIMS, ObjectName};
 use crate::deploy::progress::Progress;
 use crate::deploy::record::{KeptField, Precautions, Release, Return, Way};
 use crate::deploy::serving::{readiness, vector_of};
-use crate::object::Object;
-use crate::object::{Store, size_of};
+use crate::object::{Object, Store, size_of};
 
 /// A database that cannot read its files may run for this long before it exits.
 const TRIAL: SignedDuration = SignedDuration::from_secs(5);

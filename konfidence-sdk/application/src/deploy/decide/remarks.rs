@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::list;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, HOOK_FAILED, IMPACT, REMARKS, RETURN_INCOMPLETE};
 
 use super::pass::{GRANT, Pass};

@@ -1,7 +1,6 @@
 //! The conditions of each VectorDeployment of a Stage (D33). Only a vector that is installed or has a copy can be ready.
 
-use konfidence_sdk_core::internal::deployers::STYLE;
-use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::condition_type::{SIDE_BY_SIDE, VECTOR_DEPLOYED};

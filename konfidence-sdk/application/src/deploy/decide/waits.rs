@@ -3,7 +3,7 @@
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::pods::delay;
+use konfidence_sdk_core::workloads::pods::delay;
 use konfidence_types::deployer::COPY_LABEL;
 
 use super::pass::{PATIENCE, Pass};

@@ -3,12 +3,12 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::STYLE;
-use konfidence_sdk_core::internal::marks::remote::ACTIVATED;
-use konfidence_sdk_core::internal::marks::{Marked, Recall, is_active};
-use konfidence_sdk_core::internal::pods::troubles;
+use konfidence_sdk_core::deployers::STYLE;
 use konfidence_sdk_core::kernel::Notes;
+use konfidence_sdk_core::marks::remote::ACTIVATED;
+use konfidence_sdk_core::marks::{Marked, Recall, is_active};
 use konfidence_sdk_core::release::recall::{self, Crash, DEFAULT_WATCH};
+use konfidence_sdk_core::workloads::pods::troubles;
 use konfidence_types::delivery::condition_type::WATCH_FAILED;
 
 use super::drift;

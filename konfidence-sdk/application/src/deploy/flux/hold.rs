@@ -1,6 +1,6 @@
 //! Konfidence's own suspension of the application's object of Flux. Unlike a user's, it ends with the next release (D283, D288).
 
-use konfidence_sdk_core::internal::deployers::spec;
+use konfidence_sdk_core::deployers::spec;
 use konfidence_types::deployer::Workload;
 
 /// The annotation with the cause.

@@ -8,10 +8,8 @@ mod hold;
 mod patches;
 mod status;
 
-use konfidence_sdk_core::internal::deployers::workload;
-use konfidence_sdk_core::internal::deployers::workload::WorkloadKind::{
-    self, HelmRelease, Kustomization, OciRepository,
-};
+use konfidence_sdk_core::deployers::workload;
+use konfidence_sdk_core::deployers::workload::WorkloadKind::{self, HelmRelease, Kustomization, OciRepository};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::registry::{Digest, media_type};
 use konfidence_types::delivery::{DeploymentTargetSpec, LoginIdentity};

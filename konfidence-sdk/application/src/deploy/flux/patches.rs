@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk_core::internal::stages::EXPECTS_PODS;
+use konfidence_sdk_core::release::stages::EXPECTS_PODS;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Value, json};

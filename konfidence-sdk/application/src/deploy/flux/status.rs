@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
-use konfidence_sdk_core::internal::deployers::readiness::{Readiness, quote};
-use konfidence_sdk_core::internal::deployers::spec;
-use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
+use konfidence_sdk_core::deployers::readiness::{Readiness, quote};
+use konfidence_sdk_core::deployers::spec;
+use konfidence_sdk_core::deployers::workload::WorkloadKind;
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_types::condition_type::READY;
 use konfidence_types::deployer::{APPLICATION_MANAGER, Workload};

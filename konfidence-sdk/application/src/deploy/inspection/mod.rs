@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
+use konfidence_sdk_core::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::registry::Reference;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::Stage;

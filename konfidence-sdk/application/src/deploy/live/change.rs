@@ -1,6 +1,6 @@
 //! The writes of live objects. Flux makes all others; these are the ones that no manifest can express.
 
-use konfidence_sdk_core::internal::stages::EXPECTS_PODS;
+use konfidence_sdk_core::release::stages::EXPECTS_PODS;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use serde_json::{Value, json};
 

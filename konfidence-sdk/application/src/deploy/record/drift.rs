@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::registry::Digest;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

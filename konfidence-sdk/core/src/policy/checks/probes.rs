@@ -9,7 +9,7 @@ use konfidence_types::policy::{Check, Job, Outcome};
 use super::job::{self, CheckJob};
 use super::{Checking, Checks, Reading, Run, http, prometheus};
 use crate::clock::after;
-use crate::internal::retried::{Interrupted, JobAttempt, RetriedJob};
+use crate::kernel::retried::{Interrupted, JobAttempt, RetriedJob};
 use crate::kernel::{Background, DomainKey, Facts, Plan, Reader, Step};
 use crate::policy::Action;
 use crate::store::{ObjectStore, StoreError};

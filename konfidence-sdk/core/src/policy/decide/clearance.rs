@@ -10,8 +10,8 @@ use kube::ResourceExt;
 
 use super::{Checked, Rules, overrides, warning};
 use crate::clock::after;
-use crate::internal::marks::{CLEARANCE, Clearance, GATED, Marked};
 use crate::kernel::{Step, Write};
+use crate::marks::{CLEARANCE, Clearance, GATED, Marked};
 use crate::policy::snapshot::outcome;
 use crate::policy::{Action, GateState, Live};
 use crate::store::ObjectRef;

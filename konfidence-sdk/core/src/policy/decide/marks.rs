@@ -6,17 +6,17 @@ use konfidence_types::history::ReleaseOverride;
 
 use super::{Checked, Rules};
 use crate::clock::after;
-use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
-use crate::internal::marks::ledger::{ForcedMerge, Ledger};
-use crate::internal::marks::remote::ATTENDED;
-use crate::internal::marks::{
+use crate::kernel::{Facts, Step, Write};
+use crate::marks::journal::{Decision, JOURNAL, Journal};
+use crate::marks::ledger::{ForcedMerge, Ledger};
+use crate::marks::remote::ATTENDED;
+use crate::marks::{
     ALLOWANCE, Acceptance, GUARDED, MARK, Mark, Marked, OVERTAKEN_ALLOWANCE, RECALLED, UNPROVEN, is_rolled_back,
 };
-use crate::internal::stages::Serving;
-use crate::kernel::{Facts, Step, Write};
 use crate::policy::progress::PROGRESS;
 use crate::policy::snapshot::{OUTDATED, Policy, SERVED, VERIFIED};
 use crate::policy::{Action, Live, Policies};
+use crate::release::stages::Serving;
 use crate::store::Namespace;
 
 /// Maximum number of vectors in the record of a Stage.

@@ -14,15 +14,15 @@ use kube::ResourceExt;
 use super::{Checked, Rules, overrides, warning};
 use crate::clock::after;
 use crate::event::{Event, Severity};
-use crate::internal::marks::holds::promoted_by;
-use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
-use crate::internal::marks::ledger::note_passed;
-use crate::internal::marks::remote::{ATTENDANCE, ATTENDED, end_of_share};
-use crate::internal::marks::{
+use crate::kernel::{Step, Write};
+use crate::marks::holds::promoted_by;
+use crate::marks::journal::{Decision, JOURNAL, Journal};
+use crate::marks::ledger::note_passed;
+use crate::marks::remote::{ATTENDANCE, ATTENDED, end_of_share};
+use crate::marks::{
     ABORTED, ALLOWANCE, Abort, Allowance, Marked, OVERTAKEN_ALLOWANCE, RECALLED, Recall, has_application, is_in_place,
     vector_history,
 };
-use crate::kernel::{Step, Write};
 use crate::policy::gates::Uncommitted;
 use crate::policy::progress::{PROGRESS, Progress};
 use crate::policy::snapshot::VERIFIED;

@@ -6,9 +6,9 @@ use konfidence_types::policy::{ENFORCED, PolicyReason};
 use kube::ResourceExt;
 
 use super::Checked;
-use crate::internal::annotations::unknown_annotations;
-use crate::internal::marks::{MARK, Marked};
 use crate::kernel::{Facts, Notes, Step, Write};
+use crate::marks::unknown::unknown_annotations;
+use crate::marks::{MARK, Marked};
 use crate::policy::load::PolicyView;
 use crate::policy::snapshot::DELETE_WHEN_LIFTED;
 use crate::policy::steps::STYLE;

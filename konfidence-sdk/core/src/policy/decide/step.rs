@@ -7,8 +7,8 @@ use konfidence_types::policy::{Outcome, RolloutStep};
 
 use super::Rules;
 use crate::clock::after;
-use crate::internal::marks::has_application;
-use crate::internal::marks::journal::{Decision, Journal};
+use crate::marks::has_application;
+use crate::marks::journal::{Decision, Journal};
 use crate::policy::checks::Run;
 use crate::policy::progress::Progress;
 use crate::policy::{Action, Reading};

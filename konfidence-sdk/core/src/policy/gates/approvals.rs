@@ -7,8 +7,8 @@ use konfidence_types::policy::{Approvals, Author, RecordType};
 use kube::ResourceExt;
 
 use super::{GateKind, GateState, Gates, Votes};
-use crate::internal::marks::{AUTOMATIC, Marked, REQUESTED_BY};
 use crate::kernel::Remedy;
+use crate::marks::{AUTOMATIC, Marked, REQUESTED_BY};
 
 /// Checks whether a vote of `author` counts for a gate, and otherwise says why not.
 pub(in crate::policy) fn counts(gate: &Approvals, promotion: &VectorPromotion, author: &Author) -> Result<(), String> {

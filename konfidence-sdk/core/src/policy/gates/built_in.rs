@@ -6,17 +6,16 @@ use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition, 
 use kube::ResourceExt;
 
 use super::{GateState, Gates};
-use crate::internal::marks::apps::{ADOPTED, IN_GIT};
-use crate::internal::marks::has_gone_back;
-use crate::internal::marks::holds::Hold;
-use crate::internal::marks::incidents::is_rollback_stuck;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::rollbacks::{in_git, is_rollback, yields_to_rollback};
-use crate::internal::marks::{
-    CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,
-    vector_history,
-};
 use crate::kernel::{controller_of, is_controlled_by};
+use crate::marks::apps::{ADOPTED, IN_GIT};
+use crate::marks::holds::Hold;
+use crate::marks::incidents::is_rollback_stuck;
+use crate::marks::ledger::Ledger;
+use crate::marks::rollbacks::{in_git, is_rollback, yields_to_rollback};
+use crate::marks::{
+    CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, has_gone_back,
+    is_rolled_back, vector_history,
+};
 use crate::policy::snapshot::{outcome, promotion_condition};
 use crate::release::eligibility::Consent;
 

@@ -24,11 +24,11 @@ use serde::Serialize;
 pub(super) use self::approvals::counts;
 pub(super) use self::uncommitted::Uncommitted;
 use super::snapshot::{OUTDATED, Policy, StageView};
-use crate::internal::marks::apps::{ADOPTED, Adoption, InGit};
-use crate::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback};
-use crate::internal::marks::{Marked, Recall};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
+use crate::marks::apps::{ADOPTED, Adoption, InGit};
+use crate::marks::rollbacks::{ROLLBACK_FROM, Rollback};
+use crate::marks::{Marked, Recall};
 
 /// The name under which a gatekeeper overrides the steps of a rollout.
 pub(super) const STEPS: &str = "steps";

@@ -6,11 +6,11 @@ use async_trait::async_trait;
 use konfidence_types::{Stage, VectorPromotion};
 
 use super::{GateKind, GateState, Gates};
-use crate::internal::marks::vector_history;
-use crate::internal::proposed::{ClosedGate, GateReader, ProposedChange, StageAddress};
 use crate::kernel::{Reader, Reconciler};
+use crate::marks::vector_history;
 use crate::policy::snapshot::Policy;
 use crate::policy::{Policies, StageName, load};
+use crate::release::proposed::{ClosedGate, GateReader, ProposedChange, StageAddress};
 use crate::store::StoreError;
 
 impl Gates<'_> {

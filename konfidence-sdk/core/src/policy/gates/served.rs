@@ -4,10 +4,10 @@ use konfidence_types::policy::ServedIn;
 
 use super::{GateKind, GateState, Gates};
 use crate::clock::after;
-use crate::internal::marks::rollbacks::is_being_left;
-use crate::internal::marks::{Marked, has_gone_back, is_unproven, vector_history};
-use crate::internal::stages::{Serving, first_pod};
+use crate::marks::rollbacks::is_being_left;
+use crate::marks::{Marked, has_gone_back, is_unproven, vector_history};
 use crate::policy::snapshot::SERVED;
+use crate::release::stages::{Serving, first_pod};
 
 /// Number of vectors in a row that a Stage has to replace too early before the gate is starved.
 const OUTPACED: usize = 3;

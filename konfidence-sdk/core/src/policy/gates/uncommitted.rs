@@ -4,9 +4,9 @@ use konfidence_types::{SucceededReason, VectorPromotion};
 use kube::ResourceExt;
 
 use super::{GateState, Gates};
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::rollbacks::is_rollback;
-use crate::internal::marks::vector_history;
+use crate::marks::ledger::Ledger;
+use crate::marks::rollbacks::is_rollback;
+use crate::marks::vector_history;
 use crate::policy::snapshot::outcome;
 
 /// A release that has started, and waits for its commit or its merge.

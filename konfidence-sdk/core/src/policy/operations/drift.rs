@@ -4,9 +4,9 @@ use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, IN_PLACE, SIDE
 use konfidence_types::{Stage, condition};
 
 use super::{Refusal, refused};
-use crate::internal::marks::Marked;
-use crate::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
 use crate::kernel::{Edited, Reconciler, operate};
+use crate::marks::Marked;
+use crate::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
 use crate::policy::{Policies, StageName};
 use crate::store::{Key, Patch};
 

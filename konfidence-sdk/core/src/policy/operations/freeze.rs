@@ -8,8 +8,8 @@ use konfidence_types::pipeline::Environment;
 use konfidence_types::policy::{Freeze, Gate, PolicyTarget, StagePolicy, StagePolicySpec, TimeGate};
 
 use super::{Refusal, check_reason, not_found, refused};
-use crate::internal::marks::{MARK, Marked};
 use crate::kernel::{Reader, Reconciler, operate};
+use crate::marks::{MARK, Marked};
 use crate::policy::snapshot::{DELETE_WHEN_LIFTED, LIFTED_BY};
 use crate::policy::{GateKind, GateState, Policies, StageName, load};
 use crate::store::{Key, ObjectStore, Patch};

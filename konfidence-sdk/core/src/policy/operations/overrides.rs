@@ -10,12 +10,12 @@ use super::records::{ensure_pending, spec, with_groups};
 use super::{Refusal, bad_request, check_reason, refused};
 use crate::condition::foreign;
 use crate::event::Severity;
-use crate::internal::vector_version::is_called;
 use crate::kernel::Reconciler;
 use crate::policy::gates::{Gates, STEPS, Uncommitted};
 use crate::policy::snapshot::StageView;
 use crate::policy::steps::STYLE;
 use crate::policy::{Policies, StageName};
+use crate::release::vector_version::is_called;
 use crate::store::ObjectRef;
 
 /// Maximum duration of an override.

@@ -9,8 +9,8 @@ use super::creation::Creation;
 use super::member::Member;
 use super::offers::require_approval;
 use super::{Deciding, NeededChecks};
-use crate::internal::marks::apps::{ADOPTED, APP, InGit};
-use crate::internal::marks::{Marked, REASON, REQUIRE_SOURCE_ROLLOUT, ROLLBACK};
+use crate::marks::apps::{ADOPTED, APP, InGit};
+use crate::marks::{Marked, REASON, REQUIRE_SOURCE_ROLLOUT, ROLLBACK};
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion};
 use crate::promotion::snapshot::Snapshot;
 

@@ -19,7 +19,7 @@ use super::queue::Successor;
 use super::stage_failure::WritePhase;
 use super::write::Transition;
 use crate::event::Severity;
-use crate::internal::marks::rollbacks::{end_of_turn, yields_to_rollback};
+use crate::marks::rollbacks::{end_of_turn, yields_to_rollback};
 #[cfg(feature = "ablation")]
 use crate::promotion::ablation;
 use crate::promotion::objects::state::Phase;

@@ -10,15 +10,15 @@ use kube::ResourceExt;
 use super::Deciding;
 use super::member::Member;
 use crate::clock::after;
-use crate::internal::marks::apps::ADOPTED;
-use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
-use crate::internal::marks::remote::ACTIVATED;
-use crate::internal::marks::rollbacks::{Rollback, has_reverted, in_git};
-use crate::internal::marks::{
+use crate::kernel::Seen;
+use crate::marks::apps::ADOPTED;
+use crate::marks::journal::{Decision, JOURNAL, Journal};
+use crate::marks::remote::ACTIVATED;
+use crate::marks::rollbacks::{Rollback, has_reverted, in_git};
+use crate::marks::{
     self, ABORTED, ACCEPTED, Abort, Acceptance, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, RETURNED,
     ROLLBACK, ROLLED_BACK,
 };
-use crate::kernel::Seen;
 use crate::promotion::snapshot::Snapshot;
 use crate::promotion::steps::{Action, Write, step};
 

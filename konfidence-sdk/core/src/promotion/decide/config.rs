@@ -9,10 +9,10 @@ use super::Deciding;
 use super::creation::Creation;
 use super::exhausted::exhausted;
 use super::member::Member;
+use crate::clock::MAX_CLOCK_SKEW;
 use crate::condition::{Moves, foreign, merge, with};
-use crate::internal::MAX_CLOCK_SKEW;
-use crate::internal::annotations::unknown_annotations;
 use crate::kernel::Seen;
+use crate::marks::unknown::unknown_annotations;
 #[cfg(feature = "ablation")]
 use crate::promotion::ablation;
 use crate::promotion::memory;

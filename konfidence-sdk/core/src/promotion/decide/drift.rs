@@ -20,9 +20,9 @@ use kube::core::ResourceExt;
 
 use super::creation::Creation;
 use super::{Deciding, NeededChecks};
-use crate::internal::marks::Marked;
-use crate::internal::marks::apps::ADOPTED;
-use crate::internal::marks::holds::{Hold, is_renewal};
+use crate::marks::Marked;
+use crate::marks::apps::ADOPTED;
+use crate::marks::holds::{Hold, is_renewal};
 use crate::promotion::objects::dropped_fields::dropped_gate;
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
 use crate::promotion::objects::source_gate::invalid_gate;

@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use konfidence_types::{Condition, VectorPromotion, VectorPromotionConfig, condition, condition_type};
 use kube::core::ResourceExt;
 
-use crate::internal::marks::Marked;
-use crate::internal::marks::holds::OFFER;
+use crate::marks::Marked;
+use crate::marks::holds::OFFER;
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::clock_skew::trusted_time;
 use crate::promotion::objects::new_promotion::requires_approval;

@@ -47,12 +47,11 @@ pub(super) mod stage_failure;
 mod staleness;
 mod write;
 
-use jiff::Timestamp;
-use konfidence_types::VectorPromotionConfig;
-
 pub(super) use creation::Creation;
 pub(super) use execute::{deadline, off_target_message};
 pub(super) use hold::active_holds;
+use jiff::Timestamp;
+use konfidence_types::VectorPromotionConfig;
 
 use self::member::Member;
 use self::stage_failure::StageWriteFailure;
@@ -61,8 +60,8 @@ use super::objects::state::Phase;
 use super::snapshot::Snapshot;
 use super::snapshot::verify::Check;
 use super::{Memory, Promotions};
-use crate::internal::marks::holds::is_renewal;
 use crate::kernel::{Decision, Facts, LiveChecks, Plan};
+use crate::marks::holds::is_renewal;
 
 /// Decides the plan for one config and all its promotions. Pure and total.
 pub(super) fn decide(facts: &Facts<'_, Promotions>) -> Decision<Promotions> {

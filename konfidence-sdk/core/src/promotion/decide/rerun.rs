@@ -3,8 +3,8 @@
 use konfidence_types::condition;
 
 use super::Deciding;
-use crate::internal::marks::incidents::{RERUN, RERUN_REQUESTED, hook_failure};
-use crate::internal::marks::{ABORTED, Marked};
+use crate::marks::incidents::{RERUN, RERUN_REQUESTED, hook_failure};
+use crate::marks::{ABORTED, Marked};
 use crate::promotion::steps::{Action, Write, step};
 use crate::store::ObjectRef;
 

@@ -4,12 +4,12 @@ use konfidence_types::{Stage, VectorPromotion};
 
 use super::Deciding;
 use super::member::Member;
-use crate::internal::marks::apps::{ADOPTED, InGit};
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::rollbacks::{
+use crate::marks::apps::{ADOPTED, InGit};
+use crate::marks::ledger::Ledger;
+use crate::marks::rollbacks::{
     ROLLBACK_FROM, ROLLBACK_REQUESTED, ROLLBACK_STARTED, Rollback, end_of_turn, in_git, yields_to_rollback,
 };
-use crate::internal::marks::{ABORTED, Marked, vector_history};
+use crate::marks::{ABORTED, Marked, vector_history};
 use crate::promotion::steps::{Action, Write, step};
 use crate::release::way_back::fitted;
 use crate::store::ObjectRef;

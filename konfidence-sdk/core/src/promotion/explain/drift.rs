@@ -3,9 +3,9 @@
 use kube::core::ResourceExt;
 
 use super::{Explainer, REMEDY};
-use crate::internal::list;
 use crate::kernel::FactState::{self, Active, Blocked, Done, Note, Waiting};
 use crate::kernel::{Fact, Remedy};
+use crate::list;
 use crate::promotion::decide::Creation;
 use crate::promotion::decide::exhausted::exhausted;
 use crate::promotion::snapshot::Snapshot;

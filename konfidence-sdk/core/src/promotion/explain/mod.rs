@@ -23,7 +23,7 @@ mod promotion;
 mod waits;
 
 use jiff::Timestamp;
-use konfidence_types::VectorPromotion;
+use konfidence_types::{GoDuration, VectorPromotion};
 use kube::core::ResourceExt;
 
 use super::Promotions;
@@ -34,12 +34,11 @@ use super::objects::source_gate::{describe_gates, soak};
 use super::objects::state::Phase;
 use super::snapshot::missing::Missing;
 use super::snapshot::verify::Check;
-use crate::internal::list;
 use crate::kernel::{self, CheckResult, Explain, Fact, FactState, Facts, Plan, Reconciler, Seen};
+use crate::list;
 use crate::release::deployed;
 use crate::release::eligibility::DEFAULT_WAIT;
 use crate::store::{Key, ObjectRef, StoreError, Unreadable};
-use konfidence_types::GoDuration;
 
 /// Maximum number of live promotions that are explained individually, besides the one that runs or starts next.
 const MAX_SHOWN: usize = 10;

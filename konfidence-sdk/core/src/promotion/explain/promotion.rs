@@ -5,10 +5,10 @@ use std::sync::Arc;
 use konfidence_types::VectorPromotion;
 
 use super::{Explainer, phrases};
-use crate::internal::list;
-use crate::internal::marks::Marked;
-use crate::internal::marks::rollbacks::{ROLLBACK_FROM, yields_to_rollback};
 use crate::kernel::{Fact, FactState, Op, Task};
+use crate::list;
+use crate::marks::Marked;
+use crate::marks::rollbacks::{ROLLBACK_FROM, yields_to_rollback};
 use crate::promotion::decide::member::Member;
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::state::Phase;

@@ -3,13 +3,14 @@
 use std::fmt::Display;
 
 use super::{Explainer, REMEDY, phrases};
-use crate::internal::marks::holds::OFFER;
-use crate::internal::marks::{Marked, has_application, has_withdrawn};
 use crate::kernel::FactState::{self, Blocked, Note, Waiting};
 use crate::kernel::gate::Verdict;
 use crate::kernel::{Fact, Remedy, Seen};
+use crate::marks::holds::OFFER;
+use crate::marks::{Marked, has_application, has_withdrawn};
 use crate::promotion::decide::apps::amended_request;
-use crate::promotion::decide::{member::Member, off_target_message};
+use crate::promotion::decide::member::Member;
+use crate::promotion::decide::off_target_message;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::missing::Missing;
 use crate::promotion::snapshot::promoted_stage;

@@ -10,7 +10,7 @@ use crate::condition::foreign;
 /// Returns whether `promotion` still waits for its vector to be active in the source Stage, including any required
 /// soak. Such a promotion is `Waiting`, even if it is approved.
 pub fn awaits_source(promotion: &VectorPromotion) -> bool {
-    crate::internal::marks::awaits_source(promotion)
+    crate::marks::awaits_source(promotion)
 }
 
 /// Returns the soak that a config or a promotion with this `source` asks for; `None` if it has no source gate.

@@ -22,8 +22,8 @@ use konfidence_types::{
 use kube::core::ResourceExt;
 
 use super::source_gate::awaits_source;
-use crate::internal::marks::holds::REJECTED;
-use crate::internal::marks::{CLEARANCE, GATED, Marked};
+use crate::marks::holds::REJECTED;
+use crate::marks::{CLEARANCE, GATED, Marked};
 
 /// The phase of a promotion. It is more detailed than the [`PromotionState`] in `status.state`: for example, it
 /// distinguishes the kinds of failure.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
 use kube::core::ResourceExt;
 
-use crate::internal::annotations::unknown_annotations;
 use crate::kernel::{Reader, Reconciler, Seen};
+use crate::marks::unknown::unknown_annotations;
 use crate::promotion::Promotions;
 use crate::promotion::snapshot::missing::is_valid_name;
 use crate::promotion::snapshot::{Snapshot, recorded_namespace};

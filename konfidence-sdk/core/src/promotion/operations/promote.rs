@@ -12,9 +12,9 @@ use serde_json::json;
 
 use super::refusal::{Refusal, user_name};
 use super::{Asked, Unchanged};
-use crate::internal::marks::rollbacks::{ROLLBACK_FROM, in_git};
-use crate::internal::marks::{Abort, Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::kernel::{Reconciler, not_stored, operate};
+use crate::marks::rollbacks::{ROLLBACK_FROM, in_git};
+use crate::marks::{Abort, Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::naming::promotion_name;
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
@@ -212,7 +212,7 @@ fn next_promotion(
         let why = exhausted(snapshot).unwrap_or_else(|| "all sequence numbers are used up".to_owned());
         return Err(Refusal::Exhausted { config: key.clone(), why });
     };
-    let activated = stage.map(|stage| crate::internal::marks::vector_history(stage)).unwrap_or_default();
+    let activated = stage.map(|stage| crate::marks::vector_history(stage)).unwrap_or_default();
     let is_return = request.rollback.is_some() || activated.iter().any(|earlier| earlier == request.vector);
     let source = match snapshot.source(&config.spec.source) {
         Ok(source) => Some(source),

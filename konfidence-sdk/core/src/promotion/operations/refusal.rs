@@ -339,7 +339,7 @@ fn candidates(vectors: &[String]) -> String {
     if vectors.is_empty() {
         "its flow has no vector yet, so name the whole one, <repository>//<component>:<version>".into()
     } else {
-        format!("name one of {}", crate::internal::list(vectors, ", "))
+        format!("name one of {}", crate::list(vectors, ", "))
     }
 }
 

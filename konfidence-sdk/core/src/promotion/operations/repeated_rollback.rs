@@ -6,11 +6,11 @@ use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
 use super::rollback_target::Past;
-use crate::internal::marks::apps::ADOPTED;
-use crate::internal::marks::holds::promoted_by;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git, is_rollback};
-use crate::internal::marks::{Abort, Marked, is_active};
+use crate::marks::apps::ADOPTED;
+use crate::marks::holds::promoted_by;
+use crate::marks::ledger::Ledger;
+use crate::marks::rollbacks::{ROLLBACK_FROM, Rollback, in_git, is_rollback};
+use crate::marks::{Abort, Marked, is_active};
 use crate::promotion::Phase;
 use crate::release::way_back::fitted;
 use crate::store::Key;

@@ -10,13 +10,13 @@ use super::promote::Request;
 use super::refusal::{Refusal, user_name};
 use super::rollback_target::{Past, RollbackRequest};
 use crate::indexes::{CONFIGS_BY_TARGET, PROMOTIONS_BY_TARGET};
-use crate::internal::marks::rollbacks::{ROLLBACK_FROM, in_git};
-use crate::internal::marks::{Marked, ROLLBACK, vector_history};
-use crate::internal::vector_version::is_called;
 use crate::kernel::Reconciler;
+use crate::marks::rollbacks::{ROLLBACK_FROM, in_git};
+use crate::marks::{Marked, ROLLBACK, vector_history};
 use crate::promotion::objects::record::Records;
 use crate::promotion::snapshot::Snapshot;
 use crate::promotion::{Phase, Promotions};
+use crate::release::vector_version::is_called;
 use crate::store::{Key, Query};
 
 /// A rollback as it would be made now.

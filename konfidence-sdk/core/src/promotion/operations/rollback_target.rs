@@ -10,15 +10,13 @@ use konfidence_types::{Stage, TargetRef, VectorPromotion, condition};
 
 use super::version::split_vector;
 use crate::condition::foreign;
-use crate::internal::list;
-use crate::internal::marks::AUTOMATIC;
-use crate::internal::marks::apps::IN_GIT;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::rollbacks::ROLLBACK_FROM;
-use crate::internal::marks::rollbacks::{has_reverted, in_git, is_on_its_way};
-use crate::internal::marks::{Abort, Marked, has_application};
-use crate::internal::vector_version::is_called;
+use crate::list;
+use crate::marks::apps::IN_GIT;
+use crate::marks::ledger::Ledger;
+use crate::marks::rollbacks::{ROLLBACK_FROM, has_reverted, in_git, is_on_its_way};
+use crate::marks::{AUTOMATIC, Abort, Marked, has_application};
 use crate::promotion::Phase;
+use crate::release::vector_version::is_called;
 use crate::release::way_back::{Earlier, Flaw, way_back};
 
 /// Maximum number of vectors among which a user chooses.

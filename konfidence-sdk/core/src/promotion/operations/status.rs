@@ -16,8 +16,8 @@ use super::overview::{
 };
 use super::project::Project;
 use super::version::latest_vector;
-use crate::internal::marks::has_application;
 use crate::kernel::{Fact, FactState, Reconciler};
+use crate::marks::has_application;
 use crate::promotion::{Promotions, requires_approval};
 use crate::store::{Key, StoreError};
 
@@ -157,7 +157,7 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
     let conditions: Vec<_> = types.filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     let cluster = konfidence_types::cluster::CLUSTER.read(&stage.metadata).and_then(Result::ok);
     let answering = stage.answering().into_iter().filter(|_| is_trusted).map(str::to_owned).collect();
-    let has_application = crate::internal::marks::has_application(stage);
+    let has_application = crate::marks::has_application(stage);
     let is_reported = vector.is_some() || !conditions.is_empty();
     is_reported.then_some(ServingOverview { vector, answering, conditions, cluster, has_application })
 }

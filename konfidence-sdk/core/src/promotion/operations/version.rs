@@ -7,11 +7,11 @@ use kube::core::ResourceExt;
 
 use super::project::Project;
 use super::refusal::Refusal;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::versions::alias;
 use crate::kernel::{Reader, Reconciler};
+use crate::marks::ledger::Ledger;
 use crate::promotion::Promotions;
 use crate::promotion::objects::state::Phase;
+use crate::release::versions::alias;
 use crate::store::{Key, Query};
 
 /// Maximum length of a version alone, that of a tag in a registry.
@@ -31,7 +31,7 @@ const MAX_VERSION: usize = 128;
 /// assert_eq!(split_vector("registry.example:5000/menu"), None);
 /// ```
 pub fn split_vector(vector: &str) -> Option<(&str, &str)> {
-    crate::internal::versions::split_vector(vector)
+    crate::release::versions::split_vector(vector)
 }
 
 /// Returns whether `text` is a bare version such as `1.2.0`, rather than a full vector.

@@ -6,8 +6,8 @@ use kube::ResourceExt;
 
 use super::Snapshot;
 use crate::clock::after;
-use crate::internal::marks::{Marked, REQUIRE_SOURCE_ROLLOUT, vector_history};
 use crate::kernel::gate::Verdict;
+use crate::marks::{Marked, REQUIRE_SOURCE_ROLLOUT, vector_history};
 use crate::promotion::objects::source_gate::soak;
 use crate::release::deployed::{self, Failure};
 use crate::release::eligibility::consent::version_of;

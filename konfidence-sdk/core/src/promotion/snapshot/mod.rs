@@ -33,10 +33,10 @@ use super::ablation;
 use super::memory::{Memory, WriteId};
 use super::objects::record::{Record, RecordMemo};
 use super::steps::Step;
-pub(crate) use crate::internal::stages::{is_labelled_for, recorded_namespace};
 use crate::kernel::{CheckResult, Facts, RefusedWrites, Seen};
 use crate::naming;
 use crate::release::deployed::NamedStage;
+pub(crate) use crate::release::stages::{is_labelled_for, recorded_namespace};
 use crate::store::{Key, Unreadable};
 
 /// The objects that the controller reads to decide what to do next for one config.
@@ -181,7 +181,7 @@ impl Snapshot {
         match self.source_key(source)? {
             SourceKey::Template(key) => match &self.template {
                 Seen::Unreadable(unreadable) => Err(Missing::of(unreadable)),
-                Seen::Found(template) if crate::internal::is_unverified(template) => Err(Missing::Unverified(key)),
+                Seen::Found(template) if crate::release::is_unverified(template) => Err(Missing::Unverified(key)),
                 seen => {
                     seen.present().map(|template| SourceView::of_template(template)).ok_or(Missing::SourceTemplate(key))
                 }

@@ -9,18 +9,16 @@ use konfidence_types::{GoDuration, SourceRef, Stage, VectorPromotion};
 use super::Snapshot;
 use super::missing::Missing;
 use super::source::SourceKey;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::remote::is_taken_back;
-use crate::internal::marks::{
-    Abort, MARK, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history,
-};
-pub(crate) use crate::internal::stages::Serving;
-use crate::internal::stages::first_pod;
-use crate::internal::versions::committed_changes;
 use crate::kernel::Seen;
 use crate::kernel::gate::Verdict;
+use crate::marks::ledger::Ledger;
+use crate::marks::remote::is_taken_back;
+use crate::marks::{Abort, MARK, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history};
 use crate::promotion::objects::source_gate::soak;
 use crate::release::eligibility::{Consent, Wait};
+pub(crate) use crate::release::stages::Serving;
+use crate::release::stages::first_pod;
+use crate::release::versions::committed_changes;
 
 const UNPROVEN: &str = "it has not passed its watch there";
 
@@ -78,8 +76,7 @@ impl Snapshot {
         let Some(wait) = self.default_wait(promotion, now) else { return self.soak_in_source(promotion, now) };
         let stage = self.source_stage(source).ok().flatten();
         // An earlier run does not count for a vector that the source is being given again.
-        let is_arriving =
-            stage.is_some_and(|stage| stage.spec.vector == *vector && !crate::internal::marks::is_active(stage));
+        let is_arriving = stage.is_some_and(|stage| stage.spec.vector == *vector && !crate::marks::is_active(stage));
         let waits = |detail: String, until| Verdict::Wait {
             reason: "SourceNotActive",
             message: format!("waits until its vector has run well in {source} for two minutes{detail}"),

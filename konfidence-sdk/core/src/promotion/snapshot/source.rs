@@ -7,7 +7,7 @@ use std::fmt;
 use konfidence_types::{SourceKind, SourceRef, Stage, VectorPromotion, VectorTemplate, annotation};
 use kube::core::ResourceExt;
 
-use crate::internal::is_unverified;
+use crate::release::is_unverified;
 use crate::store::{Key, Version};
 
 /// Key of a source of any kind.

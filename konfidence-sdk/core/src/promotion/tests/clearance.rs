@@ -4,7 +4,7 @@ use konfidence_types::Stage;
 use serde_json::json;
 
 use super::fixture::{AUTO, Fixture, MANAGED, at, noon, promotion};
-use crate::internal::marks::{CLEARANCE, GATED, MARK};
+use crate::marks::{CLEARANCE, GATED, MARK};
 use crate::promotion::Action;
 
 #[test]

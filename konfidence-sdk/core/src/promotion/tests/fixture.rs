@@ -17,10 +17,9 @@ use serde_json::{Value, json};
 pub(crate) use super::builder::promotion;
 use crate::clock::{Clock, ManualClock};
 use crate::event::RecordedEvents;
-use crate::internal::fixture;
 use crate::kernel::{
     self, Applied, CheckResult, Decision, Domain, Fact, Facts, Interrupted, KindTable, Observer, Outcome, Plan, Ports,
-    Reader, Reconciler, Report,
+    Reader, Reconciler, Report, fixture,
 };
 use crate::promotion::steps::Step;
 use crate::promotion::{

@@ -17,7 +17,7 @@ use std::fmt;
 use self::pattern::Pattern;
 use self::range::Range;
 use self::version::Version;
-use crate::internal::first_of;
+use crate::first_of;
 
 /// Number of matching tags that an account names.
 const SHOWN: usize = 3;

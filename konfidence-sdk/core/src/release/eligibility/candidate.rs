@@ -8,13 +8,13 @@ use jiff::Timestamp;
 use kube::Resource;
 
 use super::{Consent, Origin, Wait};
-use crate::internal::marks::Marked;
-use crate::internal::marks::apps::{IN_GIT, InGit};
-use crate::internal::marks::configuration::Comparison;
-use crate::internal::marks::failures::FailedVersion;
-use crate::internal::marks::ledger::Ledger;
-use crate::internal::marks::version_history::VersionHistory;
-use crate::internal::versions::{Change, Versions, committed_changes};
+use crate::marks::Marked;
+use crate::marks::apps::{IN_GIT, InGit};
+use crate::marks::configuration::Comparison;
+use crate::marks::failures::FailedVersion;
+use crate::marks::ledger::Ledger;
+use crate::marks::version_history::VersionHistory;
+use crate::release::versions::{Change, Versions, committed_changes};
 
 /// A vector that is to enter a stage, with all that decides about it apart from the [`Histories`].
 #[derive(Clone, Debug, PartialEq)]

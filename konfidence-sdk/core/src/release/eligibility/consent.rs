@@ -7,9 +7,9 @@ use konfidence_types::{VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
-use crate::internal::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
-use crate::internal::marks::{AUTOMATIC, Marked, REASON, REQUESTED_BY};
-use crate::internal::versions::{Change, split_vector, tag};
+use crate::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
+use crate::marks::{AUTOMATIC, Marked, REASON, REQUESTED_BY};
+use crate::release::versions::{Change, split_vector, tag};
 
 /// The condition whose message is the comment of an approval, and nothing else.
 pub(crate) const COMMENTED: &str = "Commented";

@@ -2,9 +2,9 @@
 
 use super::Effect::{Held, NeedsApproval, Withdrawn};
 use super::{AppFacts, Candidate, Histories, Objection, Origin, tags};
-use crate::internal::marks::version_history::{Departure, VersionHistory, Withdrawal};
-use crate::internal::named::is_same_version;
-use crate::internal::versions::{Change, tag};
+use crate::marks::version_history::{Departure, VersionHistory, Withdrawal};
+use crate::release::named::is_same_version;
+use crate::release::versions::{Change, tag};
 
 /// Returns what the `earlier` stages say against one version of a component.
 ///

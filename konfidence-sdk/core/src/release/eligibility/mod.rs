@@ -28,8 +28,8 @@ pub use history::withdrawals;
 pub use soundness::of_versions;
 pub use wait::{DEFAULT_WAIT, Wait};
 
-use crate::internal::marks::configuration::Move;
-use crate::internal::versions::{Change, committed_changes, tag};
+use crate::marks::configuration::Move;
+use crate::release::versions::{Change, committed_changes, tag};
 
 /// The key of the objection that a version has failed. Only a comment that names the version lifts it (V25, V98).
 pub const FAILING: &str = "failing";

@@ -2,7 +2,7 @@
 
 use super::Effect::{Held, NeedsApproval, WaitsForSource};
 use super::{Candidate, FAILING, Objection, Wait};
-use crate::internal::versions::Change;
+use crate::release::versions::Change;
 
 /// Returns those objections to `candidate` that also hold another's pull request (V99).
 pub fn of_versions(candidate: &Candidate, changes: &[Change]) -> Vec<Objection> {

@@ -189,7 +189,7 @@ pub fn against_change(name: &str, present: &str, next: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::against_change;
-    use crate::internal::named::is_same_version;
+    use crate::release::named::is_same_version;
 
     #[test]
     fn v33_a_charts_tag_is_its_version() {

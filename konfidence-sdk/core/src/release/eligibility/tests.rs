@@ -4,9 +4,9 @@ use jiff::Timestamp;
 
 use super::Effect::{Held, NeedsApproval, Outdated, WaitsForCluster, WaitsForGates, WaitsForRollback, Withdrawn};
 use super::*;
-use crate::internal::marks::configuration::Comparison;
-use crate::internal::marks::version_history::VersionHistory;
-use crate::internal::versions::Versions;
+use crate::marks::configuration::Comparison;
+use crate::marks::version_history::VersionHistory;
+use crate::release::versions::Versions;
 
 type Change = fn(&mut Case);
 

@@ -5,9 +5,9 @@ use konfidence_types::Stage;
 use konfidence_types::delivery::ActiveVector;
 
 use crate::clock::after;
-use crate::internal::marks::apps::InGit;
-use crate::internal::marks::ledger::{Entry, Ledger};
-use crate::internal::marks::vector_history;
+use crate::marks::apps::InGit;
+use crate::marks::ledger::{Entry, Ledger};
+use crate::marks::vector_history;
 
 /// How long a version has to run well before it goes on.
 pub const DEFAULT_WAIT: SignedDuration = SignedDuration::from_mins(2);
@@ -65,7 +65,7 @@ impl Wait {
     pub fn before(target: &Stage, source: &Stage, vector: &str, now: Timestamp) -> Option<Self> {
         let ledger = Ledger::of(target);
         let present = ledger.present().filter(|_| !ledger.has_soak)?;
-        let changes = crate::internal::versions::committed_changes(&present, &Ledger::of(source).versions(vector)?);
+        let changes = crate::release::versions::committed_changes(&present, &Ledger::of(source).versions(vector)?);
         Self::of(source, vector, now).filter(|_| !changes.is_empty())
     }
 

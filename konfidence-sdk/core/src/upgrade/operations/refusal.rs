@@ -2,8 +2,8 @@
 
 use konfidence_types::upgrade::{ResourceRef, RunState, UpgradePlan, UpgradeRun};
 
-use crate::internal::list;
 use crate::kernel::{Classified, OperationError, RefusalClass};
+use crate::list;
 use crate::store::{Key, ObjectRef, StoreError};
 use crate::upgrade::InvalidPlan;
 

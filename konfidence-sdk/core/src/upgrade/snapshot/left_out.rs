@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use konfidence_types::upgrade::{ResourceRef, annotation};
 
-use crate::internal::first_of;
+use crate::first_of;
 use crate::upgrade::steps::{MAX_MESSAGE, one_line};
 
 /// The remedy for bindings that follow `latest`, as all do with Kratix' defaults.

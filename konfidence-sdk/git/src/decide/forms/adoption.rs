@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::{foreign, to_the_second};
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::apps::{ADOPTED, Adoption, Entry, IN_GIT, InGit};
-use konfidence_sdk_core::internal::marks::version_history::VERSION_HISTORY;
 use konfidence_sdk_core::kernel::{Step, Write};
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::apps::{ADOPTED, Adoption, Entry, IN_GIT, InGit};
+use konfidence_sdk_core::marks::version_history::VERSION_HISTORY;
 use konfidence_sdk_core::text::OneLine;
 
 use crate::decide::goal::{Cause, Goal};

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::apps::InGit;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::version_history::{Departure, Entry, VersionHistory, is_withdrawn};
-use konfidence_sdk_core::internal::versions::{Versions, committed_changes};
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_sdk_core::kernel::Step;
+use konfidence_sdk_core::marks::apps::InGit;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::version_history::{Departure, Entry, VersionHistory, is_withdrawn};
+use konfidence_sdk_core::release::versions::{Versions, committed_changes};
 use konfidence_types::deployer::DeployerReason::{ChangedInGit, Deploying, Replaced};
 use konfidence_types::git::GitField;
 use kube::ResourceExt;

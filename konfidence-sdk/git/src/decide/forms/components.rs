@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::named::is_same_version;
-use konfidence_sdk_core::internal::versions::alias;
+use konfidence_sdk_core::deployers::Verdict;
+use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_core::release::eligibility::consent::names;
+use konfidence_sdk_core::release::named::is_same_version;
+use konfidence_sdk_core::release::versions::alias;
 use konfidence_types::deployer::DeployerReason::{ChangedInGit, ReturnFailed};
 use kube::ResourceExt;
 

@@ -1,8 +1,8 @@
 //! The versions that a first stage has dropped, which assembly then leaves out of later vectors (V2).
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::named::{Choices, is_same_version};
 use konfidence_sdk_core::kernel::{Step, Write};
+use konfidence_sdk_core::release::named::{Choices, is_same_version};
 
 use crate::decide::confirmed;
 use crate::decide::guards::{has_harmless_chart, may_lose_data};

@@ -17,10 +17,10 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::versions::Versions;
+use konfidence_sdk_core::deployers::Verdict;
 use konfidence_sdk_core::kernel::Step;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::release::versions::Versions;
 use konfidence_types::git::GitField;
 
 use super::Obstacle;

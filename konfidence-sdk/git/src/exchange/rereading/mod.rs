@@ -1,8 +1,8 @@
 //! How a stage's version history is brought together with a log that was read again, and kept within its limits (V32, V45).
 
-use konfidence_sdk_core::internal::marks::version_history::{Departure, Entry, VersionHistory};
-use konfidence_sdk_core::internal::versions::{Versions, tag};
+use konfidence_sdk_core::marks::version_history::{Departure, Entry, VersionHistory};
 use konfidence_sdk_core::release::eligibility::tags::is_higher;
+use konfidence_sdk_core::release::versions::{Versions, tag};
 
 /// Maximum number of versions of one component.
 const MAX_VERSIONS: usize = 128;

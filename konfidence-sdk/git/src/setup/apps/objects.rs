@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::marks::apps::APP;
-use konfidence_sdk_core::internal::stages::is_of_app;
+use konfidence_sdk_core::marks::apps::APP;
+use konfidence_sdk_core::release::stages::is_of_app;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;

@@ -8,8 +8,7 @@ use futures::executor::block_on;
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
-use konfidence_sdk_core::internal::fixture;
-use konfidence_sdk_core::kernel::{Reconciler, Runner};
+use konfidence_sdk_core::kernel::{Reconciler, Runner, fixture};
 use konfidence_sdk_core::registry::{
     Access, Artifact, Digest, FakeCryptography, Location, MemoryRegistry, RegistryExt, media_type,
 };

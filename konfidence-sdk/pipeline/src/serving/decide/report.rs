@@ -1,6 +1,6 @@
 //! The parts of a Serving's status that describe what runs: `Ready`, `Recorded` and the Clusters (K51, K60).
 
-use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::pipeline::condition_type::{QUEUED, READY, RECORDED};
 use konfidence_types::pipeline::{

@@ -13,7 +13,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 
 use crate::kernel::run::play;
 use crate::promotion::Flows;

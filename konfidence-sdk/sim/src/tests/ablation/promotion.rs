@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::SignedDuration;
-use konfidence_sdk_core::internal::ablation::Ablation::{self, *};
+use konfidence_sdk_core::kernel::ablation::Ablation::{self, *};
 
 use super::{Ablated, Defect, replay_all};
 use crate::kernel::random::Random;

@@ -2,7 +2,7 @@
 
 #![allow(clippy::enum_glob_use, reason = "one line for each case")]
 
-use konfidence_sdk_core::internal::ablation::Ablation::{self, *};
+use konfidence_sdk_core::kernel::ablation::Ablation::{self, *};
 
 use super::{Ablated, Defect, replay_all};
 use crate::upgrade::Fleet;

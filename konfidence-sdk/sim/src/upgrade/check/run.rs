@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_sdk_core::internal::MAX_CLOCK_SKEW;
+use konfidence_sdk_core::clock::MAX_CLOCK_SKEW;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::kratix::{ResourceBinding, UPGRADE_SUCCEEDED};
 use konfidence_types::upgrade::{GroupStatus, RunState, UpgradeCondition, UpgradePlan, UpgradeRun, annotation};

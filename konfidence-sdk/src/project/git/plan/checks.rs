@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::policy::internal::mistake_in_check;
 use konfidence_sdk_git::project::internal::{
     Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,

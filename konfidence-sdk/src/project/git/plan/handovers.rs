@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_git::project::internal::{Changes, FROM_FILE, Handover, Recorded};
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
 use kube::ResourceExt;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, SelectAll};
 use futures::{StreamExt, future};
-use konfidence_sdk_core::internal::marks::apps::ADOPTED;
-use konfidence_sdk_core::internal::marks::{Marked, awaits_source};
+use konfidence_sdk_core::marks::apps::ADOPTED;
+use konfidence_sdk_core::marks::{Marked, awaits_source};
 use konfidence_sdk_core::promotion::{Phase, awaits_clearance, conditions_of, gate_is_open, needs_approval};
 use konfidence_types::{Landscape, Stage, VectorPromotion};
 use kube::ResourceExt;

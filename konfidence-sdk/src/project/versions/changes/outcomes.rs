@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_sdk_core::internal::marks::ledger::Ledger;
-use konfidence_sdk_core::internal::marks::version_history::is_withdrawn;
-use konfidence_sdk_core::internal::marks::{Abort, Marked, ROLLED_BACK, Recall};
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::version_history::is_withdrawn;
+use konfidence_sdk_core::marks::{Abort, Marked, ROLLED_BACK, Recall};
 use konfidence_sdk_core::promotion::split_vector;
 use konfidence_types::Stage;
 use konfidence_types::condition_type::READY;
