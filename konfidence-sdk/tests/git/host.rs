@@ -45,6 +45,8 @@ pub(crate) struct State {
     pub(crate) cancellations: usize,
     /// How often the head was asked for without sharing a recent fetch.
     pub(crate) own_fetches: usize,
+    /// The head of a recent fetch. A caller who accepts one gets it until the next push.
+    pub(crate) shared_head: Option<String>,
     pub(crate) comments: usize,
     /// The files that were read, and the token with which the head was last asked for.
     pub(crate) read: BTreeSet<String>,
@@ -100,6 +102,9 @@ impl Git for Host {
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
         self.state().last_token.clone_from(&remote.credentials.password);
         self.state().own_fetches += usize::from(max_age.is_zero());
+        if let Some(head) = self.state().shared_head.clone().filter(|_| !max_age.is_zero()) {
+            return Ok(head);
+        }
         self.answer()?.head(remote, max_age).await
     }
     async fn default_branch(&self, _: &Remote, _: Duration) -> Option<String> {
@@ -116,6 +121,7 @@ impl Git for Host {
         self.answer()?.history(remote, request).await
     }
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
+        self.state().shared_head = None;
         self.state().last_message.clone_from(&commit.message);
         if !commit.message.starts_with(self.state().title_prefix) {
             return Err(GitError::Rejected("pre-receive hook declined".into()));

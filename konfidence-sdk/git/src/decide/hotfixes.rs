@@ -5,12 +5,34 @@ use std::collections::{BTreeMap, BTreeSet};
 use konfidence_sdk_core::release::named::is_same_version;
 
 use super::release::keep_only_troubles_of;
+use super::{forms, writing};
+use crate::PullRequestState::Merged;
+use crate::exchange::Answer;
 use crate::fields::{self, Values};
 use crate::load::View;
-use crate::record::{Hotfix, Record, Release};
+use crate::record::{Hotfix, Phase, Record, Release};
+use crate::versions::versions_in_name;
 
 /// Maximum number of versions that a hotfix takes over from the hotfix before it.
 const MAX_REPLACED: usize = 32;
+
+/// Returns whether the pending release is an adoption that began before the person's commit was read.
+///
+/// It then ends without a result, so that the next pass finds that commit, and records its hotfixes.
+pub(super) fn was_committed_first(view: &View, answer: &Answer) -> bool {
+    let (Some(pending), Some(origin)) = (&view.record.pending, &answer.origin) else { return false };
+    let release = &pending.release;
+    let is_ours = match &answer.proposal {
+        Some(proposal) => proposal.request.state == Merged,
+        None => pending.number.is_some() || origin.commit.message.lines().next() == pending.message.lines().next(),
+    };
+    !is_ours
+        && writing::agree(view, &answer.values, &release.values)
+        && !forms::of(view).follows_git()
+        && !release.goes_back
+        && release.phase != Phase::Fencing
+        && versions_in_name(&release.vector).is_some()
+}
 
 /// Makes `release` the adoption of another writer's values, and returns its hotfixes. `expected` is what git had before those.
 pub(super) fn adopt(

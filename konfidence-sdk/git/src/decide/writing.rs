@@ -135,6 +135,9 @@ pub(super) fn event(view: &View, release: &Release, standing: Standing, answer: 
     let is_followed = |last: &Release| {
         release.phase == Phase::Closing && last.is_adopted && !agree(view, &last.values, &release.replaced)
     };
+    if hotfixes::was_committed_first(view, answer) {
+        return Some(if release.phase == Phase::Proposing { Event::Unwanted } else { Event::Missed });
+    }
     if has_arrived && !stays_open && !view.record.committed.as_ref().is_some_and(is_followed) {
         return Some(Event::Arrived);
     }

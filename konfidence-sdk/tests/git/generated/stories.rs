@@ -1,11 +1,16 @@
 //! Single stories whose messages and times the generated histories do not look at.
 
+use std::time::Duration;
+
+use futures::executor::block_on;
+use konfidence_sdk::git::Git;
 use konfidence_sdk::types::Stage;
 use konfidence_sdk_git::project::internal::{OutageCause, Signals};
 use serde_json::json;
 
 use super::appliers::Tool::{self, ArgoCd, Kustomization, Values, ValuesFrom};
 use super::{Shop, vector_of, with};
+use crate::host::remote;
 
 const ACTIVE: &str = r#""reason":"Active""#;
 const RETURNED: &str = "has returned";
@@ -168,11 +173,16 @@ fn v21_a_merged_vector_is_judged_beside_a_newer_pull_request() {
 
 #[test]
 fn v22_an_adopted_hotfix_is_undone_only_by_a_person() {
-    for hotfix in ["fix", "crash"] {
+    // A person may adopt the commit before the next poll has found it.
+    for (hotfix, is_noticed) in [("fix", true), ("crash", true), ("fix", false), ("crash", false)] {
         let mut shop = shop(ArgoCd);
         let fixed = with(&shop.first, &[("web", hotfix)]);
+        let head = block_on(shop.world.host.git.head(&remote(), Duration::ZERO)).unwrap();
+        shop.world.host.state().shared_head = (!is_noticed).then_some(head);
         shop.commit(&fixed);
-        shop.says_within(40, "someone other than Konfidence");
+        if is_noticed {
+            shop.says_within(40, "someone other than Konfidence");
+        }
         shop.promote(&fixed);
         shop.wait(200);
         if hotfix == "fix" {
