@@ -165,7 +165,7 @@ impl Performer<'_> {
     /// Finds the promotion and approves it by its name, so that a repetition gets the same answer on both routes.
     async fn approve_version(&self, landscape: &str, version: &str, comment: &str) -> Performed {
         let review = match self.project().candidate(Place { landscape, name: &self.action.name }, version).await {
-            // The SDK's own text is addressed to a program that builds a project.
+            // Clients know a missing Landscape by the code of any missing object.
             Err(ProjectError::UnknownLandscape { landscape, .. }) => {
                 return Err(StoreError::NotFound { object: ObjectRef::named(&landscape) }.into());
             }

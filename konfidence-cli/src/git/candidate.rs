@@ -76,15 +76,7 @@ impl CandidateArgs {
         let place = Place { landscape: stage, name: app };
         let missing =
             |what: String| Failure::NotFound(format!("{what}; see `konfidence status -n {}`", cluster.namespace));
-        let mut all = match cluster.in_project(async |project| project.candidates(place).await).await {
-            Err(ProjectError::UnknownLandscape { .. }) => {
-                return Err(missing(format!(
-                    "project {} has no stage {stage}, or you lack the RBAC permission to read that stage",
-                    cluster.namespace
-                )));
-            }
-            all => all?,
-        };
+        let mut all = cluster.in_project(async |project| project.candidates(place).await).await?;
         let promoted = cluster.in_project(async |project| project.uncommitted(place).await).await?;
         match promoted {
             Some(promoted) if takes_promoted => all.push(promoted),

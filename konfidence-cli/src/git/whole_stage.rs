@@ -21,18 +21,7 @@ pub(crate) struct Selection<'a> {
 impl Selection<'_> {
     async fn review(&self) -> Result<StageReview, Failure> {
         let reviewing = self.cluster.in_project(async |project| project.review_stage(self.stage, self.apps).await);
-        reviewing.await.map_err(|error| self.failure(error))
-    }
-
-    fn failure(&self, error: ProjectError) -> Failure {
-        let (project, stage) = (&self.cluster.namespace, self.stage);
-        match error {
-            ProjectError::UnknownLandscape { .. } => Failure::NotFound(format!(
-                "project {project} has no stage {stage} that is released through git, or you lack the RBAC permission to \
-                 read that stage; see `konfidence status -n {project}`"
-            )),
-            error => error.into(),
-        }
+        Ok(reviewing.await?)
     }
 
     fn command(&self, review: &StageReview) -> String {
@@ -123,7 +112,7 @@ impl Selection<'_> {
         let (approval, caller) = match approving.await? {
             (Ok(approval), caller) => (approval, caller),
             (Err(ProjectError::ReviewsChanged { differences, .. }), _) => return self.refuse(&differences).await,
-            (Err(error), _) => return Err(self.failure(error)),
+            (Err(error), _) => return Err(error.into()),
         };
         let mut results = Vec::new();
         for promotion in approval.earlier {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use konfidence_sdk_core::marks::apps::InGit;
 use konfidence_sdk_core::release::versions::{Versions, tag};
 
+use super::unknown::lacks;
 use super::{Project, ProjectError, ReleaseStore};
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
@@ -15,8 +16,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::UnknownApp`] if no stage has the app, and [`ProjectError::Invalid`] if the app has several
     /// components and `version` does not stand for exactly one of its vectors.
     pub async fn app_vector(&self, app: &str, within: Option<&str>, version: &str) -> Result<String, ProjectError> {
-        let mut stages = self.stages().await?;
-        stages.retain(|(name, _)| name.name == app);
+        let (stages, others): (Vec<_>, Vec<_>) =
+            self.stages().await?.into_iter().partition(|(name, _)| name.name == app);
         let searched = stages.iter().filter(|(name, _)| within.is_none_or(|landscape| landscape == name.landscape));
         let history = searched.flat_map(|(_, stage)| InGit::of(&**stage).vectors).map(|entry| entry.vector);
         let mut vectors: BTreeSet<_> = history.filter(|vector| has_version(vector, version)).collect();
@@ -31,9 +32,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             return Ok(vector);
         }
         let present = stages.iter().find_map(|(_, stage)| Versions::in_name(&stage.spec.vector));
-        let present = present.ok_or_else(|| ProjectError::UnknownApp {
-            app: app.into(),
-            stage: within.map(str::to_owned).unwrap_or_default(),
+        let present = present.ok_or_else(|| {
+            let known: BTreeSet<_> = others.iter().map(|(name, _)| name.name.clone()).collect();
+            let message = lacks(&format!("project {}", self.name), "app", app, &Vec::from_iter(known));
+            ProjectError::UnknownApp { app: app.into(), stage: within.unwrap_or_default().into(), message }
         })?;
         match present.iter().collect::<Vec<_>>()[..] {
             _ if version.contains('=') || version.starts_with("git-0") => Ok(version.into()),

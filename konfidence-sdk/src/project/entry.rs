@@ -106,7 +106,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         request: &Request,
     ) -> Result<Endorsed, ProjectError> {
         let target = TargetRef::stage(place.landscape, place.name);
-        Box::pin(self.entry(request.is_dry_run).roll_back(&target, to, request)).await
+        self.act_at(place.parts(), request, Box::pin(self.entry(request.is_dry_run).roll_back(&target, to, request)))
+            .await
     }
 }
 

@@ -29,22 +29,28 @@ pub enum ProjectError {
         message: String,
     },
     /// The project has no Landscape with this name, or that Landscape has no namespace yet.
-    #[error(
-        "Landscape {landscape} does not exist; check its name, or create it with `konfidence setup` or ProjectBuilder::landscape"
-    )]
+    #[error("{message}")]
     #[non_exhaustive]
     UnknownLandscape {
         /// The project and the name of the Landscape that was not found.
         landscape: Key<Landscape>,
+        /// The error message, which names those that exist.
+        message: String,
     },
-    /// The Landscape has no Stage with this name.
-    #[error("Stage {stage} does not exist in {project}: check name and namespace")]
+    /// The Stage, or the Landscape or the project that should have it, does not exist.
+    #[error("{message}")]
     #[non_exhaustive]
     UnknownStage {
         /// The name of the project.
         project: String,
-        /// The Stage that was not found, as `LANDSCAPE/NAME`.
+        /// The Stage that was not found, as `LANDSCAPE/NAME`, or the Landscape for an operation on a whole Landscape.
         stage: String,
+        /// The error message, which names those that exist.
+        message: String,
+        /// What [`Classified::class`] returns, which depends on the operation.
+        class: RefusalClass,
+        /// What [`Classified::code`] returns, which depends on the operation.
+        code: &'static str,
     },
     /// An argument is invalid or ambiguous. The string is the error message, which explains how to correct it.
     #[error("{0}")]
@@ -118,7 +124,10 @@ pub enum ProjectError {
     },
     /// The requested version of the app is not waiting for promotion to the stage. The version may already have been
     /// released, rejected or superseded.
-    #[error("{app} {version} is not waiting for promotion to {stage}")]
+    #[error(
+        "{app} {version} is not waiting for promotion to {stage}; {}",
+        if waiting.is_empty() { "no version is".to_owned() } else { format!("waiting: {}", waiting.join(", ")) }
+    )]
     #[non_exhaustive]
     NoCandidate {
         /// The name of the app whose version was requested.
@@ -127,6 +136,8 @@ pub enum ProjectError {
         stage: String,
         /// The requested version, exactly as the caller gave it.
         version: String,
+        /// The versions that do wait, without their approval codes.
+        waiting: Vec<String>,
     },
     /// The requested version is waiting for promotion, but was given without its approval code (the part after `@`) or
     /// with the code of an outdated review. Nothing was written.
@@ -153,16 +164,15 @@ pub enum ProjectError {
         differences: Vec<String>,
     },
     /// The stage or the project has no app with this name.
-    #[error(
-        "the {} has no app named {app}: `konfidence status` lists its apps",
-        if stage.is_empty() { "project".to_owned() } else { format!("stage {stage}") }
-    )]
+    #[error("{message}")]
     #[non_exhaustive]
     UnknownApp {
         /// The name that was given.
         app: String,
         /// The name of the Landscape, or empty if all Landscapes were searched.
         stage: String,
+        /// The error message, which names those that exist.
+        message: String,
     },
 }
 
@@ -210,7 +220,7 @@ impl ProjectError {
             Self::Interrupted(_) => (RefusalClass::Unavailable, "Interrupted"),
             Self::LandscapeNotReady { .. } => (RefusalClass::Refused, "LandscapeNotReady"),
             Self::UnknownLandscape { .. } => (RefusalClass::NotFound, "UnknownLandscape"),
-            Self::UnknownStage { .. } => (RefusalClass::NotFound, "NotFound"),
+            Self::UnknownStage { class, code, .. } => (*class, *code),
             Self::Invalid(_) => (RefusalClass::BadRequest, "InvalidArgument"),
             Self::OtherVector { .. } => (RefusalClass::Refused, "OtherVector"),
             Self::ConsentRequired { undoes_hotfix: false, .. } => (RefusalClass::Refused, "FailedInSource"),

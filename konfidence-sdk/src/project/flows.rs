@@ -39,6 +39,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         config: &str,
         request: &Request,
     ) -> Result<Recorded<VectorPromotionConfig>, ProjectError> {
+        request.require_user(config)?;
         let promotions = self.entry(request.is_dry_run).promotions();
         Ok(Recorded::edited(promotions.suspend(&Key::new(&self.name, config)).await?))
     }
@@ -52,6 +53,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         config: &str,
         request: &Request,
     ) -> Result<Recorded<VectorPromotionConfig>, ProjectError> {
+        request.require_user(config)?;
         let promotions = self.entry(request.is_dry_run).promotions();
         Ok(Recorded::edited(promotions.resume(&Key::new(&self.name, config)).await?))
     }

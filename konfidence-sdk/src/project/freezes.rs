@@ -10,6 +10,7 @@ use super::entry::Entry;
 #[cfg(feature = "git")]
 use super::versions::State;
 use super::{Place, Project, ProjectError, Recorded, ReleaseStore, Request};
+use crate::Timestamp;
 use crate::store::Key;
 
 impl<S: ReleaseStore + Clone + 'static> Project<S> {
@@ -17,15 +18,17 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`Request::lasting`]. Needs the feature `policy`.
     ///
     /// The freeze holds once the returned policy has the condition `Enforced`. The result warns of what a freeze does
-    /// not stop: a rollout that is under way, and another tool that updates the Stage's versions in git.
+    /// not stop: a rollout that is under way, and another tool that updates the Stage's versions in git. It also
+    /// names an earlier freeze that this one replaces.
     ///
     /// # Errors
-    /// - [`ProjectError::Policy`] if the Stage does not exist, if it is already frozen for longer, or if `request` has
-    ///   no comment.
+    /// - [`ProjectError::UnknownStage`] if the Stage does not exist.
+    /// - [`ProjectError::Policy`] if it is already frozen for longer, or if `request` has no comment.
     /// - [`ProjectError::Invalid`] if the freeze would last no time, or if `place` has no name.
     /// - [`ProjectError::Store`] if the user may not write policies. A failed read for the warnings is not an error.
     pub async fn freeze(&self, place: Place<'_>, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
-        Box::pin(self.entry(request.is_dry_run).freeze(&only(place)?, request)).await
+        self.act_at(place.parts(), request, Box::pin(self.entry(request.is_dry_run).freeze(&only(place)?, request)))
+            .await
     }
 
     /// Freezes all Stages of a Landscape, also those that are created later. Needs the feature `policy`.
@@ -37,7 +40,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         landscape: &str,
         request: &Request,
     ) -> Result<Recorded<StagePolicy>, ProjectError> {
-        Box::pin(self.entry(request.is_dry_run).freeze(&PolicyTarget::new(landscape, Vec::new()), request)).await
+        let target = PolicyTarget::new(landscape, Vec::new());
+        self.act_at((landscape, None), request, Box::pin(self.entry(request.is_dry_run).freeze(&target, request))).await
     }
 
     /// Ends the [freeze](Self::freeze) of a Stage. Needs the feature `policy`.
@@ -49,7 +53,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Policy`] if the Stage itself is not frozen, and [`ProjectError::Store`] if the user may not
     /// write policies.
     pub async fn unfreeze(&self, place: Place<'_>, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
-        Box::pin(self.end_freeze(&only(place)?, request)).await
+        self.act_at(place.parts(), request, Box::pin(self.end_freeze(&only(place)?, request))).await
     }
 
     /// Ends the [freeze of a Landscape](Self::freeze_landscape). Needs the feature `policy`.
@@ -61,7 +65,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         landscape: &str,
         request: &Request,
     ) -> Result<Recorded<StagePolicy>, ProjectError> {
-        Box::pin(self.end_freeze(&PolicyTarget::new(landscape, Vec::new()), request)).await
+        let target = PolicyTarget::new(landscape, Vec::new());
+        self.act_at((landscape, None), request, Box::pin(self.end_freeze(&target, request))).await
     }
 
     /// Removes the policy named `policy`, so that its gates no longer block promotions. Needs the feature `policy`.
@@ -73,6 +78,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Policy`] if neither the policy nor a Stage that it has closed exists, and
     /// [`ProjectError::Store`] if the user may not write policies.
     pub async fn lift(&self, policy: &str, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+        request.require_user(policy)?;
         Box::pin(self.entry(request.is_dry_run).lift(policy, request)).await
     }
 
@@ -84,9 +90,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         // The versions are read first, because their releases may start at once.
         #[cfg(feature = "git")]
         let released = if request.is_prediction { Ok(Vec::new()) } else { self.behind_gates(target).await };
-        let entry = self.entry(request.is_dry_run);
+        let mut entry = self.entry(request.is_dry_run);
+        let repeats = entry.notice_repeats();
         let policy = entry.policies().unfreeze(&self.name, target, &request.author.name).await?;
-        let recorded = Recorded::written(policy).with_warnings(entry.other_freezes(target).await);
+        let recorded = repeats.recorded_policy(policy).await.with_warnings(entry.other_freezes(target).await);
         #[cfg(feature = "git")]
         let recorded = recorded.with_warnings(released);
         Ok(recorded)
@@ -112,23 +119,27 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 }
 
 impl Entry<'_> {
-    async fn freeze(self, target: &PolicyTarget, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+    async fn freeze(mut self, target: &PolicyTarget, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
         if request.duration == Some(GoDuration::ZERO) {
             return Err(ProjectError::Invalid("a freeze of 0s would stop nothing: give a longer time, or none".into()));
         }
+        let repeats = self.notice_repeats();
         let policies = self.policies();
-        let until = request.duration.map(|duration| after(policies.clock().now(), duration.as_signed_duration()));
+        let now = policies.clock().now();
+        let until = request.duration.map(|duration| after(now, duration.as_signed_duration()));
         let policy = policies.freeze(self.project, target, &request.author.name, &request.comment, until).await?;
-        Ok(Recorded::written(policy)
-            .with_warnings(self.other_updaters(target).await)
-            .with_warnings(self.running_rollouts(target).await))
+        let mut recorded = repeats.recorded_policy(policy).await;
+        let earlier = repeats.replaced_policy().await;
+        recorded.warnings.extend(earlier.and_then(|earlier| replaced_freeze(&earlier, &recorded.object, now)));
+        Ok(recorded.with_warnings(self.other_updaters(target).await).with_warnings(self.running_rollouts(target).await))
     }
 
-    async fn lift(self, name: &str, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
+    async fn lift(mut self, name: &str, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
         // Afterwards, the Stages no longer name the policy.
         let rollouts = self.rollouts_under(name).await;
+        let repeats = self.notice_repeats();
         let policy = self.policies().lift(&Key::new(self.project, name), &request.author.name).await?;
-        Ok(Recorded::written(policy).with_warnings(rollouts))
+        Ok(repeats.recorded_policy(policy).await.with_warnings(rollouts))
     }
 
     async fn other_updaters(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
@@ -174,6 +185,18 @@ impl Entry<'_> {
         }
         Ok(warnings)
     }
+}
+
+/// Names the freeze of `earlier`, if that still held at `now` and had another reason or user than the one of `policy`.
+fn replaced_freeze(earlier: &StagePolicy, policy: &StagePolicy, now: Timestamp) -> Option<String> {
+    let old = earlier.spec.gates.first()?.freeze.as_ref()?;
+    let new = policy.spec.gates.first()?.freeze.as_ref()?;
+    let until = old.until.as_ref().map(|time| time.0);
+    if earlier.spec.lifted || until.is_some_and(|until| until <= now) || old.reason == new.reason {
+        return None;
+    }
+    let end = until.map_or_else(|| "further notice".into(), |until| format!("{until:.0}"));
+    Some(format!("this replaces a freeze that was to last until {end}, so an unfreeze ends both: {}", old.reason))
 }
 
 fn only(place: Place<'_>) -> Result<PolicyTarget, ProjectError> {

@@ -40,13 +40,16 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         gates: &[impl AsRef<str> + Sync],
         request: &Request,
     ) -> Result<Recorded<GateRecord>, ProjectError> {
-        let entry = self.entry(request.is_dry_run);
-        let promotion = match promotion {
-            Some(name) => Some(entry.promotion(&entry.reviewed(name, request).await?).await?),
-            None => None,
-        };
-        let stage = place.in_project(&self.name);
-        Box::pin(entry.override_gates(&stage, promotion.as_deref(), &owned(gates), request)).await
+        self.act_at(place.parts(), request, async {
+            let entry = self.entry(request.is_dry_run);
+            let promotion = match promotion {
+                Some(name) => Some(entry.promotion(&entry.reviewed(name, request).await?).await?),
+                None => None,
+            };
+            let stage = place.in_project(&self.name);
+            Box::pin(entry.override_gates(&stage, promotion.as_deref(), &owned(gates), request)).await
+        })
+        .await
     }
 
     /// Lets a version of an app pass the closed `gates` of its stage, as [`override_gates`](Self::override_gates) does.
@@ -64,6 +67,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         gates: &[impl AsRef<str> + Sync],
         request: &Request,
     ) -> Result<Recorded<GateRecord>, ProjectError> {
+        request.require_user(&place.to_string())?;
         let mut waiting = self.candidates(place).await?;
         // The candidates wait behind a rollback that has started, so that is what the user means.
         if let Some(started) = self.uncommitted(place).await?
@@ -106,11 +110,16 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         passed: bool,
         request: &Request,
     ) -> Result<Recorded<GateRecord>, ProjectError> {
-        let stage = place.in_project(&self.name);
-        let vector = Box::pin(self.reported_vector(&stage, vector)).await?;
-        let report = CheckReport::new(gate, vector, passed, &request.comment);
-        let policies = self.entry(request.is_dry_run).policies();
-        Ok(Recorded::written(Box::pin(policies.report(&stage, &report, &request.author)).await?))
+        self.act_at(place.parts(), request, async {
+            let stage = place.in_project(&self.name);
+            let vector = Box::pin(self.reported_vector(&stage, vector)).await?;
+            let report = CheckReport::new(gate, vector, passed, &request.comment);
+            let mut entry = self.entry(request.is_dry_run);
+            let repeats = entry.notice_repeats();
+            let policies = entry.policies();
+            Ok(repeats.recorded(Box::pin(policies.report(&stage, &report, &request.author)).await?))
+        })
+        .await
     }
 
     /// Returns the whole vector that `text` stands for. A report about anything else would never count.

@@ -8,8 +8,9 @@ use konfidence_sdk_core::promotion::{ResolvedVector, StageNamespaces};
 use konfidence_sdk_core::release::stages::namespace_of;
 use konfidence_types::{Stage, TargetRef};
 
+use super::unknown::Sought;
 use super::{Place, Project, ProjectError, ProjectStore, ReleaseStore, Request};
-use crate::kernel::{Fact, Reader};
+use crate::kernel::{Fact, Reader, RefusalClass};
 use crate::store::Key;
 
 impl<S: ProjectStore> Project<S> {
@@ -20,10 +21,12 @@ impl<S: ProjectStore> Project<S> {
     /// [`ProjectError::UnknownStage`] if the Stage does not exist, and [`ProjectError::Store`] if a read fails.
     pub async fn stage(&self, place: Place<'_>) -> Result<Arc<Stage>, ProjectError> {
         let namespace = namespace_of(&Reader::cached(&self.store), &self.name, place.landscape).await?;
-        let namespace = namespace
-            .ok_or_else(|| ProjectError::UnknownLandscape { landscape: Key::new(&self.name, place.landscape) })?;
-        let stage = self.store.get_live(&Key::<Stage>::new(namespace, place.name)).await?;
-        stage.ok_or_else(|| ProjectError::UnknownStage { project: self.name.clone(), stage: place.to_string() })
+        let sought = Sought::at(&self.name, place);
+        let Some(namespace) = namespace else { return Err(Box::pin(sought.unknown_landscape(&self.store)).await) };
+        if let Some(stage) = self.store.get_live(&Key::<Stage>::new(namespace, place.name)).await? {
+            return Ok(stage);
+        }
+        Err(sought.unknown_stage(Box::pin(sought.message(&self.store)).await, RefusalClass::NotFound, "NotFound"))
     }
 
     /// Returns the vector that a Stage should run (its `spec.vector`), or `None` before the Stage's first promotion.
@@ -49,11 +52,14 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Returns the gates and the rollout of a Stage. Needs the feature `policy`.
     ///
     /// # Errors
-    /// [`ProjectError::Policy`] if the Stage does not exist, and [`ProjectError::Store`] if a read fails.
+    /// [`ProjectError::UnknownStage`] if the Stage does not exist, and [`ProjectError::Store`] if a read fails.
     #[cfg(feature = "policy")]
     pub async fn gates(&self, place: Place<'_>) -> Result<StageGates, ProjectError> {
-        let policies = self.entry(false).policies();
-        Ok(Box::pin(policies.gates(&place.in_project(&self.name))).await?)
+        self.read_at(place, async {
+            let policies = self.entry(false).policies();
+            Ok(Box::pin(policies.gates(&place.in_project(&self.name))).await?)
+        })
+        .await
     }
 
     /// Returns whether changes by hand stay in the Stage of a pushed application until its next release. Needs the
@@ -63,7 +69,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Fails in the same cases as [`gates`](Self::gates).
     #[cfg(feature = "policy")]
     pub async fn keeps_changes(&self, place: Place<'_>) -> Result<bool, ProjectError> {
-        Ok(self.entry(false).policies().keeps_changes(&place.in_project(&self.name)).await?)
+        self.read_at(place, async {
+            Ok(self.entry(false).policies().keeps_changes(&place.in_project(&self.name)).await?)
+        })
+        .await
     }
 
     /// Returns the namespace that contains the Stages of each Landscape.
@@ -105,8 +114,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         to: Option<&str>,
         request: &Request,
     ) -> Result<String, ProjectError> {
-        let promotions = self.entry(false).promotions();
-        let target = TargetRef::stage(place.landscape, place.name);
-        Ok(Box::pin(promotions.rollback_target(&self.name, &target, &request.rollback_to(to))).await?)
+        self.read_at(place, async {
+            let promotions = self.entry(false).promotions();
+            let target = TargetRef::stage(place.landscape, place.name);
+            Ok(Box::pin(promotions.rollback_target(&self.name, &target, &request.rollback_to(to))).await?)
+        })
+        .await
     }
 }

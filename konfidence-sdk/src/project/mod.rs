@@ -13,6 +13,8 @@
 //! | `guards` | the checks before an approval: warnings, and risks that the approver must accept explicitly |
 //! | `releases` | counting an approval as a vote at a gate, and overriding gates for a rollback |
 //! | `rehearsal` | the store for dry runs, which keeps all writes in memory |
+//! | `repeats` | the store that tells a repeated decision from a new one |
+//! | `unknown` | the refusal of a misspelt project, stage or app |
 //! | `operations` `pushes` | `konfidence push` for pushed applications |
 //! | `git` | `konfidence push`, `setup` and `teardown` for projects that are released through git |
 //! | `status` | the status of a project, and the list of all projects |
@@ -44,6 +46,8 @@ pub mod pushes;
 mod recorded;
 mod rehearsal;
 mod releases;
+#[cfg(feature = "policy")]
+mod repeats;
 mod request;
 #[cfg(feature = "policy")]
 mod rollouts;
@@ -54,6 +58,7 @@ mod status;
 mod test_project;
 #[cfg(test)]
 mod tests;
+mod unknown;
 #[cfg(all(feature = "git", feature = "policy"))]
 pub mod versions;
 

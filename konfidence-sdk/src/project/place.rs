@@ -28,8 +28,12 @@ pub struct Place<'a> {
     pub name: &'a str,
 }
 
-#[cfg(feature = "policy")]
-impl Place<'_> {
+impl<'a> Place<'a> {
+    pub(super) fn parts(self) -> (&'a str, Option<&'a str>) {
+        (self.landscape, Some(self.name))
+    }
+
+    #[cfg(feature = "policy")]
     pub(super) fn in_project(self, project: &str) -> StageName {
         StageName::new(project, self.landscape, self.name)
     }

@@ -10,7 +10,10 @@ use crate::kernel::Edited;
 pub struct Recorded<K> {
     /// The object after the operation.
     pub object: Arc<K>,
-    /// Whether the operation had to write. `false` if the same decision was already stored.
+    /// Whether the operation has changed anything. `false` if the same decision was already stored.
+    ///
+    /// A repeated override starts its time anew, and a repeated `resume_stage` applies the vector again, so both count
+    /// as changes.
     pub changed: bool,
     /// Warnings to show to the user, for example that a freeze does not stop a rollout that is under way.
     pub warnings: Vec<String>,

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use konfidence_types::GoDuration;
 use konfidence_types::policy::Author;
 
-use crate::promotion::{Asked, RollbackRequest, Snapshot};
+use super::ProjectError;
+use crate::promotion::{Asked, Refusal, RollbackRequest, Snapshot};
 
 /// The user who requests an operation on a [`Project`](super::Project), and options such as a comment or a dry run.
 ///
@@ -38,12 +39,20 @@ pub struct Request {
 }
 
 impl Request {
-    /// Creates a request on behalf of `user`. The name is recorded exactly as given.
+    /// Creates a request on behalf of `user`. The name is recorded exactly as given, and operations refuse a blank one.
     ///
     /// On a cluster, `user` must be the username with which the caller authenticates to the API server, such as
     /// `system:serviceaccount:shop:bot`.
     pub fn by(user: impl Into<String>) -> Self {
         Author::new(user, Vec::new()).into()
+    }
+
+    /// Refuses an operation on `object` in nobody's name.
+    pub(super) fn require_user(&self, object: &str) -> Result<(), ProjectError> {
+        if self.author.name.trim().is_empty() {
+            return Err(Refusal::Anonymous { object: object.into() }.into());
+        }
+        Ok(())
     }
 
     pub(super) fn asked(&self) -> Asked<'_> {
@@ -95,7 +104,7 @@ impl Request {
 
     /// Accepts the risks of an approval, such as undoing the hotfix `api=1.4.1`.
     ///
-    /// Pass the `names` from the error [`ProjectError::ConsentRequired`](super::ProjectError::ConsentRequired). The
+    /// Pass the `names` from the error [`ProjectError::ConsentRequired`]. The
     /// names are appended to the stored approval comment, so that all users can see what was accepted.
     pub fn consenting_to(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.consent.extend(names.into_iter().map(Into::into));

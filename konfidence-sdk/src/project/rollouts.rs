@@ -29,10 +29,13 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         place: Place<'_>,
         request: &Request,
     ) -> Result<Recorded<GateRecord>, ProjectError> {
-        let entry = self.entry(request.is_dry_run);
-        let stage = entry.reviewed_stage(place, request).await?;
-        let policies = entry.policies();
-        Ok(Recorded::edited(Box::pin(policies.pause_rollout(&stage, &request.author, &request.comment)).await?))
+        self.act_at(place.parts(), request, async {
+            let entry = self.entry(request.is_dry_run);
+            let stage = entry.reviewed_stage(place, request).await?;
+            let policies = entry.policies();
+            Ok(Recorded::edited(Box::pin(policies.pause_rollout(&stage, &request.author, &request.comment)).await?))
+        })
+        .await
     }
 
     /// Ends the pause of the rollout in a Stage, or approves the step at which it waits. Needs the feature `policy`.
@@ -49,15 +52,22 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         attempt: Option<&str>,
         request: &Request,
     ) -> Result<Recorded<GateRecord>, ProjectError> {
-        let entry = self.entry(request.is_dry_run);
-        let stage = entry.reviewed_stage(place, request).await?;
-        let policies = entry.policies();
-        let attempt = match attempt {
-            Some(attempt) => attempt.to_owned(),
-            None => Box::pin(policies.gates(&stage)).await?.rollout.map(|rollout| rollout.attempt).unwrap_or_default(),
-        };
-        let record = Box::pin(policies.continue_rollout(&stage, &attempt, &request.author, &request.comment)).await?;
-        Ok(Recorded::written(record))
+        self.act_at(place.parts(), request, async {
+            let mut entry = self.entry(request.is_dry_run);
+            let repeats = entry.notice_repeats();
+            let stage = entry.reviewed_stage(place, request).await?;
+            let policies = entry.policies();
+            let attempt = match attempt {
+                Some(attempt) => attempt.to_owned(),
+                None => {
+                    Box::pin(policies.gates(&stage)).await?.rollout.map(|rollout| rollout.attempt).unwrap_or_default()
+                }
+            };
+            let record =
+                Box::pin(policies.continue_rollout(&stage, &attempt, &request.author, &request.comment)).await?;
+            Ok(repeats.recorded(record))
+        })
+        .await
     }
 
     /// Aborts the rollout that is in progress in a Stage, so that the Stage returns to its active vector. Needs the
@@ -69,15 +79,20 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// [`ProjectError::Policy`] if no rollout is in progress, or if `request` has no comment.
     pub async fn abort(&self, place: Place<'_>, request: &Request) -> Result<Recorded<Stage>, ProjectError> {
-        let policies = self.entry(request.is_dry_run).policies();
-        let stage = place.in_project(&self.name);
-        let aborting = policies.abort(&stage, request.reviewed.as_deref(), &request.author.name, &request.comment);
-        let mut recorded = Recorded::edited(Box::pin(aborting).await?);
-        let step = recorded.object.status.as_ref().and_then(|status| condition(&status.conditions, SIDE_BY_SIDE));
-        if step.is_some_and(|step| step.reason == ReleaseStep::Settling.as_str()) {
-            recorded.warnings.push("the application's own Services may have moved to it, and have to move back".into());
-        }
-        Ok(recorded)
+        self.act_at(place.parts(), request, async {
+            let policies = self.entry(request.is_dry_run).policies();
+            let stage = place.in_project(&self.name);
+            let aborting = policies.abort(&stage, request.reviewed.as_deref(), &request.author.name, &request.comment);
+            let mut recorded = Recorded::edited(Box::pin(aborting).await?);
+            let step = recorded.object.status.as_ref().and_then(|status| condition(&status.conditions, SIDE_BY_SIDE));
+            if step.is_some_and(|step| step.reason == ReleaseStep::Settling.as_str()) {
+                recorded
+                    .warnings
+                    .push("the application's own Services may have moved to it, and have to move back".into());
+            }
+            Ok(recorded)
+        })
+        .await
     }
 
     /// Restarts a Stage's aborted rollout, or reruns the Stage's failed hook (a Job that runs as part of a release).
@@ -89,24 +104,31 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Policy`] if the Stage has neither an aborted rollout nor a failed hook, or if the Stage is still
     /// rolling back to its active vector.
     pub async fn retry_stage(&self, place: Place<'_>, request: &Request) -> Result<Arc<Stage>, ProjectError> {
-        let entry = self.entry(request.is_dry_run);
-        let (policies, stage) = (entry.policies(), place.in_project(&self.name));
-        let stored = policies.stage(&stage).await?;
-        if Box::pin(entry.retry_failed_version(&stored, request)).await? {
-            return Ok(stored);
-        }
-        let (vector, user) = (request.reviewed.as_deref(), &request.author.name);
-        Ok(Box::pin(policies.retry_rollout(&stage, vector, request.accepted.as_deref(), user)).await?)
+        self.act_at(place.parts(), request, async {
+            let entry = self.entry(request.is_dry_run);
+            let (policies, stage) = (entry.policies(), place.in_project(&self.name));
+            let stored = policies.stage(&stage).await?;
+            if Box::pin(entry.retry_failed_version(&stored, request)).await? {
+                return Ok(stored);
+            }
+            let (vector, user) = (request.reviewed.as_deref(), &request.author.name);
+            Ok(Box::pin(policies.retry_rollout(&stage, vector, request.accepted.as_deref(), user)).await?)
+        })
+        .await
     }
 
     /// Keeps Flux from undoing changes by hand in the Stage of a pushed application, until the Stage is
     /// [resumed](Self::resume_stage). Each release still undoes them. Needs the feature `policy`.
     ///
     /// # Errors
-    /// [`ProjectError::Policy`] if the Stage does not exist or has no pushed application.
+    /// [`ProjectError::UnknownStage`] if the Stage does not exist, and [`ProjectError::Policy`] if it has no pushed
+    /// application.
     pub async fn suspend_stage(&self, place: Place<'_>, request: &Request) -> Result<Recorded<Stage>, ProjectError> {
-        let policies = self.entry(request.is_dry_run).policies();
-        Ok(Recorded::edited(Box::pin(policies.suspend_drift_correction(&place.in_project(&self.name))).await?))
+        self.act_at(place.parts(), request, async {
+            let policies = self.entry(request.is_dry_run).policies();
+            Ok(Recorded::edited(Box::pin(policies.suspend_drift_correction(&place.in_project(&self.name))).await?))
+        })
+        .await
     }
 
     /// Ends the [suspension](Self::suspend_stage) of a Stage, and has its vector applied again. Through git, the
@@ -115,8 +137,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// Fails in the same cases as [`suspend_stage`](Self::suspend_stage).
     pub async fn resume_stage(&self, place: Place<'_>, request: &Request) -> Result<Recorded<Stage>, ProjectError> {
-        let policies = self.entry(request.is_dry_run).policies();
-        Ok(Recorded::edited(Box::pin(policies.resume_drift_correction(&place.in_project(&self.name))).await?))
+        self.act_at(place.parts(), request, async {
+            let policies = self.entry(request.is_dry_run).policies();
+            Ok(Recorded::edited(Box::pin(policies.resume_drift_correction(&place.in_project(&self.name))).await?))
+        })
+        .await
     }
 }
 

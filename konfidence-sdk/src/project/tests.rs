@@ -47,8 +47,14 @@ fn an_error_names_the_object_that_is_missing_or_exists() {
         let project = bakery().create(store.clone()).await.unwrap();
         let errors = [
             (project.publish("wine", "bakery//wine:1").await.err(), "bakery/wine does not exist"),
-            (project.vector(Place { landscape: "eu", name: "prod" }).await.err(), "/prod does not exist"),
-            (project.vector(Place { landscape: "us", name: "dev" }).await.err(), "Landscape bakery/us does not exist"),
+            (
+                project.vector(Place { landscape: "eu", name: "prod" }).await.err(),
+                "no app or Stage named prod: name one of",
+            ),
+            (
+                project.vector(Place { landscape: "us", name: "dev" }).await.err(),
+                "no stage or Landscape named us: name one of eu",
+            ),
             (bakery().create(store).await.err(), "bakery/menu already exists"),
         ];
         for (error, expected) in errors {

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use futures::executor::block_on;
+use konfidence_sdk::kernel::Classified;
 use konfidence_sdk::project::{Place, Project, ProjectError, Request, TestProject};
-use konfidence_sdk::store::{Fault, FaultyStore, Key, ObjectStore, Patch, Verb};
+use konfidence_sdk::promotion::Refusal;
+use konfidence_sdk::store::{Fault, FaultyStore, Key, MemoryStore, ObjectStore, Patch, Verb};
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{GoDuration, Landscape};
 use serde_json::{Value, json};
@@ -105,8 +107,16 @@ fn a_report_takes_the_version_of_an_app() {
     shop.project().store().insert_raw::<StagePolicy>(policy).unwrap();
     block_on(shop.commit(DEV, "1.1.0")).unwrap();
     assert_eq!(prod_later(&shop), "1.0.0");
-    block_on(shop.project().report(PROD, "ticket", "1.1.0", true, &anna())).unwrap();
-    assert_eq!(prod_later(&shop), "1.1.0");
+    for (passed, changed, version) in [
+        (false, true, "1.0.0"),
+        (false, false, "1.0.0"),
+        (true, true, "1.1.0"),
+        (true, false, "1.1.0"),
+        (false, true, "1.1.0"),
+    ] {
+        let reported = block_on(shop.project().report(PROD, "ticket", "1.1.0", passed, &anna())).unwrap();
+        assert_eq!((reported.changed, &*prod_later(&shop)), (changed, version));
+    }
 }
 
 #[test]
@@ -123,4 +133,101 @@ fn a_misspelt_place_is_an_error() {
     assert!(matches!(block_on(shop.stage(kart)), Err(ProjectError::UnknownStage { .. })));
     assert_eq!(block_on(shop.candidates(PROD)).unwrap(), []);
     assert!(matches!(block_on(shop.candidates(kart)), Err(ProjectError::UnknownApp { .. })));
+}
+
+/// Returns the error of each operation on `place`.
+fn refusals(shop: &Project<MemoryStore>, place: Place<'_>, request: &Request) -> Vec<ProjectError> {
+    vec![
+        block_on(shop.freeze(place, request)).unwrap_err(),
+        block_on(shop.unfreeze(place, request)).unwrap_err(),
+        block_on(shop.override_gates(place, None, &["emergency"], request)).unwrap_err(),
+        block_on(shop.override_version(place, &["emergency"], request)).unwrap_err(),
+        block_on(shop.report(place, "ticket", "1.0.0", true, request)).unwrap_err(),
+        block_on(shop.pause_rollout(place, request)).unwrap_err(),
+        block_on(shop.continue_rollout(place, None, request)).unwrap_err(),
+        block_on(shop.abort(place, request)).unwrap_err(),
+        block_on(shop.retry_stage(place, request)).unwrap_err(),
+        block_on(shop.suspend_stage(place, request)).unwrap_err(),
+        block_on(shop.resume_stage(place, request)).unwrap_err(),
+        block_on(shop.roll_back(place, None, request)).unwrap_err(),
+    ]
+}
+
+#[test]
+fn d290_no_operation_takes_a_blank_user() {
+    let (shop, nobody) = (shop(), Request::by(" ").comment("incident"));
+    let shop = shop.project();
+    let mut errors = refusals(shop, PROD, &nobody);
+    errors.extend([
+        block_on(shop.freeze_landscape("prod", &nobody)).unwrap_err(),
+        block_on(shop.unfreeze_landscape("prod", &nobody)).unwrap_err(),
+        block_on(shop.lift("any", &nobody)).unwrap_err(),
+        block_on(shop.suspend("any", &nobody)).unwrap_err(),
+        block_on(shop.resume("any", &nobody)).unwrap_err(),
+        block_on(shop.release("any", &nobody)).unwrap_err(),
+    ]);
+    for error in errors {
+        assert!(matches!(error, ProjectError::Promotion(Refusal::Anonymous { .. })), "{error:?}");
+    }
+}
+
+#[test]
+fn d290_each_method_refuses_a_misspelt_name_in_the_same_words() {
+    let store = shop().project().store().clone();
+    for (project, place, message) in [
+        (
+            "shop",
+            Place { name: "kart", ..PROD },
+            "prod of project shop has no app or Stage named kart: name one of cart",
+        ),
+        (
+            "shop",
+            Place { landscape: "prd", ..PROD },
+            "project shop has no stage or Landscape named prd: name one of dev, prod",
+        ),
+        (
+            "shpo",
+            PROD,
+            "project shpo has no stage or Landscape named prod: it has none, so check the name of project shpo",
+        ),
+    ] {
+        let shop = Project::open(store.clone(), project);
+        let mut errors = refusals(&shop, place, &anna());
+        assert_eq!([errors[0].code(), errors[1].code()], ["NotFound", "NotFrozen"]);
+        errors.extend([
+            block_on(shop.stage(place)).unwrap_err(),
+            block_on(shop.gates(place)).unwrap_err(),
+            block_on(shop.rollback_target(place, None, &anna())).unwrap_err(),
+            block_on(shop.approve_version(place, "1.0.0", &anna())).unwrap_err(),
+            block_on(shop.review_stage(place.landscape, &[place.name.into()])).unwrap_err(),
+        ]);
+        for (index, error) in errors.iter().enumerate() {
+            assert_eq!(error.to_string(), message, "{index}: {error:?}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_version_is_answered_with_the_one_that_waits() {
+    let error = block_on(frozen(&anna()).project().approve_version(PROD, "1.2.0", &anna())).unwrap_err();
+    assert_eq!(error.to_string(), "cart 1.2.0 is not waiting for promotion to prod; waiting: 1.1.0");
+}
+
+#[test]
+fn d290_a_freeze_names_the_one_that_it_replaces() {
+    let shop = shop();
+    let freeze = |request: Request| block_on(shop.project().freeze(PROD, &request)).map(|it| (it.changed, it.warnings));
+    let ben = || Request::by("ben").comment("audit");
+    assert_eq!(freeze(anna()).unwrap(), (true, vec![]));
+    assert_eq!(freeze(anna()).unwrap(), (false, vec![]));
+    assert_eq!(freeze(ben().lasting(GoDuration::from_secs(60))).unwrap_err().code(), "AlreadyFrozen");
+    let warning =
+        "this replaces a freeze that was to last until further notice, so an unfreeze ends both: incident (by anna)";
+    assert_eq!(freeze(ben().dry_run(true)).unwrap(), (true, vec![warning.to_owned()]));
+    assert_eq!(freeze(ben()).unwrap(), (true, vec![warning.to_owned()]));
+
+    assert!(block_on(shop.project().unfreeze(PROD, &ben())).unwrap().changed);
+    assert!(!block_on(shop.project().unfreeze(PROD, &ben())).unwrap().changed);
+    assert!(!block_on(shop.project().lift("freeze.prod.cart", &ben())).unwrap().changed);
+    assert_eq!(freeze(anna()).unwrap(), (true, vec![]));
 }

@@ -23,7 +23,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// - [`ProjectError::ReviewChanged`] if a candidate has that tag, but the approval code is missing or outdated.
     /// - Any error of [`candidates`](Self::candidates).
     pub async fn candidate(&self, place: Place<'_>, version: &str) -> Result<Review, ProjectError> {
-        let fitting = with_version(self.candidates(place).await?, version);
+        let all = self.candidates(place).await?;
+        let tags = all.iter().map(|review| review.version.split('@').next().unwrap_or_default().to_owned());
+        let mut waiting: Vec<_> = tags.collect();
+        waiting.dedup();
+        let fitting = with_version(all, version);
         let mut named = fitting.iter().filter(|review| review.is_named_by(version));
         if let Some(first) = named.next()
             && named.all(|other| other.vector == first.vector)
@@ -32,7 +36,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         }
         let [app, stage, version] = [place.name, place.landscape, version].map(str::to_owned);
         if fitting.is_empty() {
-            return Err(ProjectError::NoCandidate { app, stage, version });
+            return Err(ProjectError::NoCandidate { app, stage, version, waiting });
         }
         Err(ProjectError::ReviewChanged { app, stage, version })
     }

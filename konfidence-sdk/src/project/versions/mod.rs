@@ -45,6 +45,7 @@ pub use self::stage_state::StageState;
 pub use self::table::{Row, VersionTable};
 pub use self::whole_stage::{AppApproval, StageApproval};
 use super::entry::Entry;
+use super::unknown::Sought;
 use super::{Place, Project, ProjectError, ReleaseStore};
 use crate::policy::StageGates;
 use crate::store::{Key, Query, StoreError};
@@ -178,15 +179,15 @@ impl Entry<'_> {
         let stages = self.stages_around(app, landscape).await?;
         let (target, others): (Vec<_>, Vec<_>) =
             stages.iter().partition(|landscape_stage| landscape_stage.landscape == landscape);
-        let unknown = || ProjectError::UnknownApp { app: app.into(), stage: landscape.into() };
-        let target = target.first().ok_or_else(unknown)?;
+        let sought = Sought::at(self.project, place);
+        let Some(target) = target.first() else { return Err(sought.unknown_app(&*self.store).await) };
         let name = target.stage.name_any();
         let query = Query::within(self.project).by(PROMOTIONS_BY_TARGET, format!("{landscape}/{name}"));
         let mut waiting = self.store.list(&query).await?.items;
         waiting.retain(|promotion| is_wanted(promotion, target));
         let reviews = candidates::reviews_of(app, waiting, target, &others, self.promotions().clock().now());
         if reviews.is_empty() && name != app && !candidates::has_component(&stages, app) {
-            return Err(unknown());
+            return Err(sought.unknown_app(&*self.store).await);
         }
         Ok(reviews)
     }
@@ -205,7 +206,7 @@ impl Entry<'_> {
     async fn stages_around(&self, app: &str, landscape: &str) -> Result<Vec<LandscapeStage>, ProjectError> {
         let namespaces = self.promotions().stage_namespaces(self.project).await?.by_landscape;
         if !namespaces.contains_key(landscape) {
-            return Err(ProjectError::UnknownLandscape { landscape: Key::new(self.project, landscape) });
+            return Err(Sought { project: self.project, landscape, name: None }.unknown_landscape(&*self.store).await);
         }
         let mut stages = Vec::new();
         for (name, namespace) in &namespaces {

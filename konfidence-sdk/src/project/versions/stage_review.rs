@@ -15,8 +15,9 @@ use super::decisions::is_futile;
 use super::listing::Listing;
 use super::{LandscapeStage, Note, Review, code, review};
 use crate::project::entry::Entry;
+use crate::project::unknown::Sought;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::store::{Key, Query};
+use crate::store::Query;
 
 /// The reviews of all apps that wait for an approval in one stage.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -86,10 +87,10 @@ impl Entry<'_> {
         }
         by_app.retain(|_, stages| stages.iter().any(|stage| stage.landscape == landscape));
         let table = self.versions().await?.filter(|_| !by_app.is_empty());
-        let table =
-            table.ok_or_else(|| ProjectError::UnknownLandscape { landscape: Key::new(self.project, landscape) })?;
+        let sought = Sought { project: self.project, landscape, name: None };
+        let Some(table) = table else { return Err(sought.unknown_landscape(&*self.store).await) };
         if let Some(app) = apps.iter().find(|app| !by_app.contains_key(&Some((*app).clone()))) {
-            return Err(ProjectError::UnknownApp { app: app.clone(), stage: landscape.into() });
+            return Err(Sought { name: Some(app), ..sought }.unknown_app(&*self.store).await);
         }
         by_app.retain(|app, _| apps.is_empty() || app.as_ref().is_some_and(|app| apps.contains(app)));
 
