@@ -92,6 +92,23 @@ fn a_misspelt_app_is_an_error() {
     assert_eq!(error.to_string(), "the repository has no app prod/kart; name one of dev/cart, prod/cart");
 }
 
+#[test]
+fn a_misspelt_path_is_an_error() {
+    let error = |path, others: &[(&str, &str)]| {
+        let files = [&[FILES[0], (path, "tag: 1.0.0")], others].concat();
+        block_on(TestProject::new(&file("", TAG), &files)).err().map(|error| error.to_string()).unwrap_or_default()
+    };
+    let pay = [("pay/dev.yaml", "tag: 1.0.0"), ("pay/prod.yaml", "tag: 1.0.0")];
+    for (path, part) in [("cart/prd.yaml", "name one of dev, prod"), ("kart/prod.yaml", "cart and kart share no stage")]
+    {
+        for error in [error(path, &[]), error(path, &pay)] {
+            assert!(error.contains(part), "{path}: {error}");
+        }
+    }
+    assert_eq!(error("cart/base.yaml", &FILES[1..]), "");
+    assert_eq!(error("cart/README.md", &pay), "");
+}
+
 #[cfg(feature = "mock")]
 #[test]
 fn mocks_stand_in_for_the_clock_the_events_and_git() {

@@ -5,6 +5,7 @@
 
 mod admin;
 mod controllers;
+mod spelling;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -83,17 +84,17 @@ impl TestProject {
     /// Call [`answer_checks`](Self::answer_checks), and then advance the clock by the checks' duration.
     ///
     /// # Errors
-    /// [`ProjectError::Push`] if `file` has no `apps`, if `konfidence setup` would refuse it, or if an app has to name the
-    /// object that applies it.
+    /// [`ProjectError::Push`] if `file` has no `apps`, if `konfidence setup` would refuse it, if an app has to name the
+    /// object that applies it, or if the path of a file seems to have a misspelt stage or app.
     pub async fn new(file: &str, files: &[(&str, &str)]) -> Result<Self, ProjectError> {
-        let parsed = Apps::parse(file).ok_or_else(|| invalid("konfidence.yaml has no `apps` key; add one".into()))?;
-        let apps = parsed.map_err(invalid)?;
+        let apps = parse(file)?;
         let has_checks = apps.environments.iter().any(|stage| !stage.checks().is_empty());
         let clock = ManualClock::new(START);
         let store = MemoryStore::with_clock(clock.clone());
         let mut test = Self::installed(&apps.project.name, &apps.project.installation.0, store, clock);
         test.prepare_cluster(&apps).await?;
-        test.applier = Some(SimulatedApplier::new(apps, files, test.git.clone(), test.clusters.clone()));
+        test.applier = Some(SimulatedApplier::new(parse(file)?, files, test.git.clone(), test.clusters.clone()));
+        spelling::check(&apps, &*test.git, files).await.map_err(invalid)?;
         test.advance(Duration::ZERO).await?;
 
         let plan = Box::pin(test.project.plan_setup(&test.setup_request(file), &test)).await?;
@@ -223,6 +224,10 @@ impl TestProject {
         let unmatched = targets.iter().find_map(|target| target.spec.git.as_ref()?.app.as_ref()?.unmatched.clone());
         unmatched.map_or(Ok(()), |why| Err(invalid(why)))
     }
+}
+
+fn parse(file: &str) -> Result<Apps, ProjectError> {
+    Apps::parse(file).unwrap_or_else(|| Err("konfidence.yaml has no `apps` key; add one".into())).map_err(invalid)
 }
 
 fn invalid(why: String) -> ProjectError {
