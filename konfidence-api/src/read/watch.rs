@@ -34,28 +34,27 @@ pub(super) fn watch(service: &Arc<Service>) {
         follow_whole::<Approval>(service, Area::Pipeline);
     }
     if service.serves(Area::Promotion) {
-        Promotions::kinds(&mut Watcher { service, domain: &Promotions::default(), area: Area::Promotion });
+        Promotions::kinds(&mut Watcher { service, domain: None, area: Area::Promotion });
     }
     if service.serves(Area::History) {
         let usage = KindUse::<StageHistory, Promotions>::watched(|_, _| keys([])).optional();
-        service
-            .store
-            .start_cache(&Promotions::default(), &usage.trimmed(|it| it.spec.releases.truncate(histories::RECENT)));
+        service.store.start_whole_cache(&usage.trimmed(|it| it.spec.releases.truncate(histories::RECENT)));
         follow::<StageHistory>(service, Area::History);
     }
     if service.serves(Area::Policy) {
-        Policies::kinds(&mut Watcher { service, domain: &Policies::default(), area: Area::Policy });
+        Policies::kinds(&mut Watcher { service, domain: None, area: Area::Policy });
     }
     if service.serves(Area::Upgrade) {
-        let domain = &Upgrades { settings: service.upgrades.clone() };
-        Upgrades::kinds(&mut Watcher { service, domain, area: Area::Upgrade });
+        let upgrades = Upgrades { settings: service.upgrades.clone() };
+        Upgrades::kinds(&mut Watcher { service, domain: Some(&upgrades), area: Area::Upgrade });
     }
 }
 
 /// A visitor that caches what a domain caches, with the same indexes, so that its explanations read from memory.
 struct Watcher<'a, D> {
     service: &'a Arc<Service>,
-    domain: &'a D,
+    /// The domain, if its settings narrow a cache.
+    domain: Option<&'a D>,
     area: Area,
 }
 
@@ -68,14 +67,17 @@ impl<D: Domain> KindVisitor<D> for Watcher<'_, D> {
             // The boards keep these parsed anyway, and a table of apps reads each of them several times.
             usage.is_packed &= !["Stage", "VectorPromotion", "VectorPromotionConfig"].contains(&&*K::kind(&()));
             // Every kind is optional here: a missing definition fails only the reads of that kind.
-            self.service.store.start_cache(self.domain, &usage.optional());
+            match self.domain {
+                Some(domain) => self.service.store.start_cache(domain, &usage.optional()),
+                None => self.service.store.start_whole_cache(&usage.optional()),
+            }
             follow::<K>(self.service, self.area);
         }
     }
 }
 
 fn follow_whole<K: Object>(service: &Arc<Service>, area: Area) {
-    service.store.start_cache(&Promotions::default(), &KindUse::<K, Promotions>::watched(|_, _| keys([])).optional());
+    service.store.start_whole_cache(&KindUse::<K, Promotions>::watched(|_, _| keys([])).optional());
     follow::<K>(service, area);
 }
 

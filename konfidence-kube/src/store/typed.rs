@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures::StreamExt;
-use konfidence_sdk::kernel::{Domain, KindUse};
+use konfidence_sdk::kernel::{CacheScope, Domain, KindUse};
 use konfidence_sdk::store::{
     Key, Listed, Object, ObjectStore, ObjectWatch, Patch, Precondition, Query, StoreError, Unreadable, WatchEvent,
     WatchStream,
@@ -27,6 +27,11 @@ impl KubeStore {
         if let Some(request) = cache_request(domain, usage) {
             self.start(&request);
         }
+    }
+
+    /// Starts a cache of all objects of a row's kind, whatever scope the row has, so that no domain is needed.
+    pub fn start_whole_cache<K: Object, D: Domain>(&self, usage: &KindUse<K, D>) {
+        self.start(&scoped_request(CacheScope::Everything, usage));
     }
 
     /// Returns all changes of the kind from now on, in order, after an addition for each existing object. Starts a cache
@@ -59,15 +64,19 @@ impl KubeStore {
 
 /// Returns the cache that a row of `domain`'s table asks for, if any.
 pub(crate) fn cache_request<K: Object, D: Domain>(domain: &D, usage: &KindUse<K, D>) -> Option<CacheRequest> {
-    Some(CacheRequest {
+    Some(scoped_request(usage.scope?(domain), usage))
+}
+
+fn scoped_request<K: Object, D: Domain>(scope: CacheScope, usage: &KindUse<K, D>) -> CacheRequest {
+    CacheRequest {
         kind: kind::of::<K>(),
-        scope: usage.scope?(domain),
+        scope,
         optional: usage.optional,
         is_unconfined: usage.only_in.is_some(),
         is_packed: usage.is_packed,
         trim: usage.trim.map(kind::trim),
         indexes: usage.indexes.iter().map(AnyIndex::boxed).collect(),
-    })
+    }
 }
 
 pub(crate) fn content<K: Object>(content: &AnyContent) -> Content<K> {

@@ -18,9 +18,6 @@ const WRITE: &str =
 const READERS: [&str; 2] = ["konfidence-api/src", "konfidence-cli/src/git"];
 const WRITERS: [&str; 2] = ["konfidence-api/src/act/store.rs", "konfidence-api/src/auth"];
 
-/// The API's caches are filled from the domains' tables of kinds. Without a store, a domain has no operations.
-const CACHES: &str = "konfidence-api/src/read/watch.rs";
-
 /// Returns each such call. The demo only writes its sample data with them.
 pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
     let (mut violations, lower, write) = (Vec::new(), pattern(LOWER), pattern(WRITE));
@@ -29,9 +26,7 @@ pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
             let (path, code) = (Path::new(folder).join(path), text.split("mod tests {").next().unwrap_or_default());
             let is_among = |places: [&str; 2]| places.iter().any(|place| path.starts_with(place));
             let writes = write.find_iter(code).filter(|_| is_among(READERS) && !is_among(WRITERS));
-            let is_for_caches = |call: &str| path == Path::new(CACHES) && call.ends_with("::default");
-            let calls = lower.find_iter(code).filter(|call| !is_for_caches(call.as_str()));
-            violations.extend(calls.chain(writes).map(|call| {
+            violations.extend(lower.find_iter(code).chain(writes).map(|call| {
                 let remedy = "call konfidence_sdk::project::Project, and put a new write or guard there";
                 format!("{} has `{}`, which leaves guards out; {remedy}", path.display(), call.as_str())
             }));
