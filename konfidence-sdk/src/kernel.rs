@@ -10,8 +10,8 @@
 #[doc(inline)]
 pub use konfidence_sdk_core::kernel::domain_store;
 pub use konfidence_sdk_core::kernel::{
-    ApiVerb, Background, Budget, CacheScope, CheckResult, Classified, Decision, Domain, Due, Edited, Expected, Explain,
-    Fact, FactState, Facts, Failure, Guard, Interrupted, Job, JobState, Keys, KindTable, KindUse, KindVisitor,
+    ApiVerb, Background, Budget, CacheScope, Changed, CheckResult, Classified, Decision, Domain, Due, Edited, Expected,
+    Explain, Fact, FactState, Facts, Failure, Guard, Interrupted, Job, JobState, Keys, KindTable, KindUse, KindVisitor,
     LiveChecks, NoCheck, NoEffect, Observer, OnFailure, Op, Outcome, Permission, Plan, Reader, Reconciler,
     RefusalClass, Remedy, Report, Runner, Seen, Step, Target, Task, Then, Write, Written, check_reading, keys,
     permissions,

@@ -22,6 +22,6 @@
 //! ```
 
 pub use konfidence_sdk_core::policy::{
-    CheckReport, GateKind, GateState, Overridden, OverrideFor, Policies, PolicyStore, PromotionGates, Refusal,
+    CheckReport, GateKind, GateState, Overridden, OverrideFor, Policies, PolicyStore, PromotionGates, Reading, Refusal,
     RolloutState, StageGates, StageName, Unit, Votes,
 };
