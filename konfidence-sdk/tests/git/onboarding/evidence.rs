@@ -5,7 +5,7 @@ use konfidence_sdk::project::{Place, Request, SetupHost};
 use serde_json::{Value, json};
 
 use super::has;
-use super::world::{Team, file, ready, story};
+use super::world::{Team, file, rate_of, ready, story};
 use crate::host::URL;
 
 #[test]
@@ -128,7 +128,7 @@ fn v94_the_health_of_the_next_chart_confirms_no_earlier_one() {
         team.sync();
         for _ in 0..4 {
             team.clock.advance(jiff::SignedDuration::from_secs(2));
-            team.reconcile();
+            ready(team.shop.advance(std::time::Duration::ZERO)).unwrap();
             assert!(!team.values("web/prod").contains("1.2.0"), "{}", team.status());
         }
         team.wait();
@@ -150,7 +150,8 @@ fn checked(team: &Team, errors: std::ops::Range<i64>) -> String {
     team.set_up(&format!("approval: false, soak: 0s, checks: [{check}]"), |_| ());
     team.wait();
     let now = team.clock.now().as_second();
-    team.errors.lock().unwrap().push(now + errors.start..now + errors.end);
+    let errors = now + errors.start..now + errors.end;
+    team.shop.answer_checks(move |request| Ok(rate_of(Some(&errors), request)));
     team.commit("cart/dev", "tag: v2");
     let states = (0..7).map(|_| {
         ready(team.pause(std::time::Duration::ZERO));

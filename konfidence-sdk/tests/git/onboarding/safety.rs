@@ -401,7 +401,7 @@ fn v102_a_lost_permission_holds_a_version_unless_the_project_has_no_pods() {
         story(move |team| {
             team.run_well();
             team.set_up(DIRECT, if hides_pods { |request| request.hides_pods = true } else { |_| () });
-            team.cluster.forbid("Pod");
+            team.shop.cluster().forbid("Pod");
             team.commit("cart/dev", "tag: v2");
             team.pass(300);
             assert_eq!(team.values("cart/prod") == "tag: v2", hides_pods, "{}", team.status());

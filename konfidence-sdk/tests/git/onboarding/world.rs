@@ -3,13 +3,12 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::FutureExt;
 use jiff::SignedDuration;
 use konfidence_sdk::clock::{Clock, ManualClock};
-use konfidence_sdk::git::{ClusterCache, Git, MemoryGit};
+use konfidence_sdk::git::{Git, MemoryGit};
 use konfidence_sdk::outgoing::{Request, Response};
 use konfidence_sdk::project::pushes::PushesError;
 use konfidence_sdk::project::{Project, ProjectError, SetupHost, SetupPlan, SetupRequest, TeardownHost, TestProject};
@@ -31,13 +30,10 @@ pub(super) fn file(prod: &str) -> String {
     )
 }
 
-/// The Unix times during which the application has errors.
-type Errors = Arc<Mutex<Vec<Range<i64>>>>;
-
-/// Answers a range query as Prometheus answers `rate(errors[1m])`.
-fn rate_of(errors: &Errors, request: &Request) -> Response {
+/// Answers a range query as Prometheus answers `rate(errors[1m])`, for errors during these Unix times.
+pub(super) fn rate_of(errors: Option<&Range<i64>>, request: &Request) -> Response {
     let [start, end, step] = [1, 2, 3].map(|at| request.query[at].1.parse::<i64>().unwrap());
-    let sees = |time: i64| errors.lock().unwrap().iter().any(|errors| errors.start <= time && time - 60 < errors.end);
+    let sees = |time: i64| errors.is_some_and(|errors| errors.start <= time && time - 60 < errors.end);
     let times = (start..=end).step_by(step.try_into().unwrap());
     let values: Value = times.map(|time| json!([time, u8::from(sees(time)).to_string()])).collect();
     let data = json!({"resultType": "matrix", "result": [{"values": values}]});
@@ -47,7 +43,6 @@ fn rate_of(errors: &Errors, request: &Request) -> Response {
 type Resources = Box<dyn Fn(&str, &str, i64) -> Vec<Value>>;
 
 pub(super) struct Team {
-    pub(super) errors: Errors,
     /// Returns further Applications at each sync.
     pub(super) others: Cell<fn(&Team) -> Vec<Value>>,
     /// Returns the resources and the pods of an `APP/STAGE` that has a tag, at a Unix time.
@@ -61,10 +56,9 @@ pub(super) struct Team {
     /// The kind and the name of each role and binding.
     pub(super) rbac: RefCell<BTreeSet<String>>,
     pub(super) clock: ManualClock,
-    pub(super) cluster: ClusterCache,
     /// The name of each Application, and the `APP/STAGE` that it applies.
     applications: RefCell<Vec<(String, String)>>,
-    shop: TestProject,
+    pub(super) shop: TestProject,
 }
 
 /// Runs a story about a repository in which `cart` has v1 in dev and prod.
@@ -80,11 +74,8 @@ pub(super) fn story(action: impl FnOnce(&Team)) {
 /// Does the same with the objects that `store` holds.
 pub(super) fn story_over(store: MemoryStore, clock: ManualClock, action: impl FnOnce(&Team)) {
     let shop = TestProject::without_applier("shop", store, clock);
-    let errors = Errors::default();
-    let measured = errors.clone();
-    shop.answer_checks(move |request| Ok(rate_of(&measured, request)));
+    shop.answer_checks(|request| Ok(rate_of(None, request)));
     let team = Team {
-        errors,
         others: Cell::new(|_| Vec::new()),
         resources: RefCell::new(Box::new(|_, _, _| Vec::new())),
         is_chart: Cell::new(false),
@@ -93,7 +84,6 @@ pub(super) fn story_over(store: MemoryStore, clock: ManualClock, action: impl Fn
         git: shop.git().clone(),
         rbac: RefCell::default(),
         clock: shop.clock().clone(),
-        cluster: shop.cluster(),
         applications: RefCell::default(),
         shop,
     };
@@ -133,7 +123,7 @@ impl Team {
 
     pub(super) fn rename_applications(&self) {
         self.applications.borrow_mut().iter_mut().for_each(|(name, _)| name.push('x'));
-        self.cluster.listed("Application", &BTreeSet::new());
+        self.shop.cluster().listed("Application", &BTreeSet::new());
     }
 
     pub(super) fn add(&self, folder: &str, values: &str) {
@@ -142,10 +132,11 @@ impl Team {
     }
 
     pub(super) fn sync(&self) {
+        let cluster = self.shop.cluster();
         for application in self.others.get()(self) {
-            self.cluster.put("Application", application);
+            cluster.put("Application", application);
         }
-        self.cluster.listed("Job", &BTreeSet::new());
+        cluster.listed("Job", &BTreeSet::new());
         for (name, folder) in &*self.applications.borrow() {
             let values = self.values(folder);
             let tag = values.split_whitespace().nth(1).unwrap_or("none");
@@ -158,7 +149,7 @@ impl Team {
                 let listed =
                     json!({"group": group, "kind": kind, "namespace": metadata["namespace"], "name": metadata["name"]});
                 resources.extend(metadata["ownerReferences"].is_null().then_some(listed));
-                self.cluster.put(kind, object.clone());
+                cluster.put(kind, object.clone());
             }
             let source = json!({"repoURL": URL, "targetRevision": "main", "path": folder});
             let application = json!({
@@ -171,16 +162,11 @@ impl Team {
                     "resources": resources,
                 },
             });
-            self.cluster
-                .put("Application", if self.is_chart.get() { with_chart(application, tag) } else { application });
+            cluster.put("Application", if self.is_chart.get() { with_chart(application, tag) } else { application });
         }
         if !self.forbidden.get().is_empty() {
-            self.cluster.forbid(self.forbidden.get());
+            cluster.forbid(self.forbidden.get());
         }
-    }
-
-    pub(super) fn reconcile(&self) {
-        ready(self.shop.advance(Duration::ZERO)).unwrap();
     }
 
     /// Lets eight polls pass, which is time for a version to run in dev for two minutes and to reach prod.
@@ -235,7 +221,7 @@ impl SetupHost for Team {
     async fn pause(&self, _: Duration) {
         self.clock.advance(SignedDuration::from_secs(30));
         self.sync();
-        self.reconcile();
+        self.shop.advance(Duration::ZERO).await.unwrap();
     }
 }
 
