@@ -7,7 +7,7 @@ use konfidence_types::git::{GitField, GitTarget};
 use super::{ReleaseCheck, Row, State};
 use crate::fields;
 use crate::observe::kinds::Body;
-use crate::observe::{Kind, Observed, Sight, argocd, items, text};
+use crate::observe::{GroupKind, Kind, Observed, Sight, argocd, items, text};
 use crate::record::Release;
 use crate::versions::Version;
 
@@ -103,6 +103,8 @@ impl ReleaseCheck<'_> {
 /// One image in one workload.
 pub(super) struct Use<'a> {
     pub(super) subject: String,
+    /// `None`: it is a pod of any of an Application's resources.
+    kind: Option<GroupKind<'a>>,
     pub(super) image: &'a str,
     pub(super) is_hook: bool,
 }
@@ -117,7 +119,8 @@ pub(super) fn reported<'a>(object: &Observed, application: &'a Body) -> Vec<Use<
         let is_present = is_hook || argocd::resources(application).any(|resource| argocd::title(resource) == subject);
         if is_present && !is_read && synced["status"] != "SyncFailed" {
             let images = items(&synced["images"]).iter().map(text);
-            uses.extend(images.map(|image| Use { subject: subject.clone(), image, is_hook }));
+            let kind = Some(GroupKind::of(synced));
+            uses.extend(images.map(|image| Use { subject: subject.clone(), kind, image, is_hook }));
         }
     }
     let read = object.workloads.iter().flat_map(|it| it.images.iter().map(|image| (&**image, it.is_hook)));
@@ -128,7 +131,7 @@ pub(super) fn reported<'a>(object: &Observed, application: &'a Body) -> Vec<Use<
         let is_hook = is_known && same.all(|(_, is_hook)| *is_hook);
         // The pods of a hook or a CronJob outlast their version, so this list counts only where nothing better is known.
         let adds_something = !is_known || (!is_hook && object.sight != Sight::Pods);
-        adds_something.then(|| Use { subject: format!("a pod of {}", object.name), image, is_hook })
+        adds_something.then(|| Use { subject: format!("a pod of {}", object.name), kind: None, image, is_hook })
     });
     let of_pods: Vec<_> = of_pods.collect();
     uses.extend(of_pods);
@@ -140,7 +143,13 @@ fn uses_of<'a>(check: &ReleaseCheck<'_>, component: &Component<'_>, object: &'a 
     let mut uses = Vec::new();
     for workload in &object.workloads {
         let images = workload.images.iter();
-        uses.extend(images.map(|image| Use { subject: workload.name.to_string(), image, is_hook: workload.is_hook }));
+        let kind = Some(workload.name.kind.with_group());
+        uses.extend(images.map(|image| Use {
+            subject: workload.name.to_string(),
+            kind,
+            image,
+            is_hook: workload.is_hook,
+        }));
     }
     if let Some(application) = object.body.as_ref().filter(|_| object.name.kind == Kind::Application) {
         uses.extend(reported(object, application));
@@ -206,9 +215,9 @@ pub(super) fn in_unknown_kind(
         if is_in_workload && !kinds.is_empty() {
             // Only Argo CD says which of its other resources have the image too.
             let uses = uses_of(check, component, object);
-            kinds.retain(|kind| uses.iter().any(|it| it.subject.split(' ').next() == kind.split('.').next()));
+            kinds.retain(|kind| uses.iter().any(|it| it.kind == Some(*kind)));
         }
-        let kinds = kinds.into_iter().take(MAX_KINDS).reduce(|all, next| format!("{all} or {next}"))?;
+        let kinds = kinds.iter().take(MAX_KINDS).map(ToString::to_string).reduce(|all, next| format!("{all} or {next}"))?;
         let remedy = if object.has_unseen_rollout() {
             "have an admin run `konfidence setup`, or `konfidence cluster grant` for another cluster, so that it may read Rollouts"
         } else {

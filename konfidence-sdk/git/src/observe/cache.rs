@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use kube::core::ApiResource;
 use serde_json::{Value, json};
 
-use super::canaries::ROLLOUT_HASH;
+use super::canaries::{ROLLOUT_HASH, referenced_by};
 use super::kinds::{self, Body};
 use super::namespace::{Objects, add_workloads};
 use super::workloads::{Workload, WorkloadKind};
@@ -29,6 +29,8 @@ pub struct ClusterCache(Arc<Mutex<State>>);
 struct State {
     /// By kind, namespace and name.
     objects: BTreeMap<String, BTreeMap<String, BTreeMap<String, Entry>>>,
+    /// By namespace and Deployment, the Rollouts that have named that in their `workloadRef`. One may name another by now.
+    rollouts: BTreeMap<(String, String), BTreeSet<String>>,
     /// The kinds that have been answered since the last loss, each with whether it may be read.
     answered: BTreeMap<String, bool>,
     is_complete: bool,
@@ -80,14 +82,20 @@ impl ClusterCache {
         trim(kind, &mut object);
         let entry = Entry { owner: owner(kind, &object["metadata"]).into(), json: object.to_string().into() };
         let [namespace, name] = ["namespace", "name"].map(|key| text(&object["metadata"][key]).to_owned());
-        self.change().objects.entry(kind.into()).or_default().entry(namespace).or_default().insert(name, entry);
+        let mut state = self.change();
+        if let Some(deployment) = object["spec"]["workloadRef"]["name"].as_str().filter(|_| kind == "Rollout") {
+            state.rollouts.entry((namespace.clone(), deployment.into())).or_default().insert(name.clone());
+        }
+        state.objects.entry(kind.into()).or_default().entry(namespace).or_default().insert(name, entry);
     }
 
     /// Removes an object.
     pub fn remove(&self, kind: &str, namespace: &str, name: &str) {
-        if let Some(objects) = self.change().objects.get_mut(kind).and_then(|all| all.get_mut(namespace)) {
+        let mut state = self.change();
+        if let Some(objects) = state.objects.get_mut(kind).and_then(|all| all.get_mut(namespace)) {
             objects.remove(name);
         }
+        state.forget_removed(kind);
     }
 
     /// Notes that a list has ended, and removes the objects whose namespace and name it lacked. That of an unserved kind is empty.
@@ -97,6 +105,7 @@ impl ClusterCache {
             objects.retain(|name, _| names.contains(&(namespace.clone(), name.clone())));
             !objects.is_empty()
         });
+        state.forget_removed(kind);
         state.answer(kind, true);
     }
 
@@ -179,6 +188,18 @@ impl State {
         self.is_complete = ClusterCache::kinds().iter().all(|kind| self.answered.contains_key(&kind.kind));
     }
 
+    /// Takes the objects of `kind` that are gone out of the index of Rollouts.
+    fn forget_removed(&mut self, kind: &str) {
+        if kind != "Rollout" {
+            return;
+        }
+        let present = self.objects.get(kind);
+        self.rollouts.retain(|(namespace, _), names| {
+            names.retain(|name| present.and_then(|all| all.get(namespace)?.get(name)).is_some());
+            !names.is_empty()
+        });
+    }
+
     fn blindness(&self) -> Option<Blind> {
         (!self.is_complete).then(|| self.loss.clone().map_or(Blind::Connecting, Blind::Lost))
     }
@@ -229,11 +250,17 @@ impl Objects for InNamespace<'_> {
         self.state.get(kind, self.namespace, name)
     }
 
-    fn list(&self, kind: &str, owner: Option<&str>) -> Vec<Body> {
+    fn list(&self, kind: &str, owner: &str) -> Vec<Body> {
         let all = self.state.objects.get(kind).and_then(|all| all.get(self.namespace));
-        let is_owned = |entry: &&Entry| owner.is_none_or(|owner| [owner, ANY_OWNER].contains(&&*entry.owner));
+        let is_owned = |entry: &&Entry| [owner, ANY_OWNER].contains(&&*entry.owner);
         let own = all.into_iter().flat_map(BTreeMap::values).filter(is_owned);
         own.filter_map(|entry| serde_json::from_str(&entry.json).ok()).collect()
+    }
+
+    fn rollout_of(&self, deployment: &str) -> Option<Body> {
+        let names = self.state.rollouts.get(&(self.namespace.into(), deployment.into()))?;
+        let mut rollouts = names.iter().filter_map(|name| self.get("Rollout", name));
+        rollouts.find(|rollout| referenced_by(rollout) == Some(deployment))
     }
 }
 
@@ -254,12 +281,18 @@ fn owner<'a>(kind: &str, metadata: &'a Value) -> &'a str {
 
 /// Drops what no rule reads, such as environment variables.
 fn trim(kind: &str, object: &mut Value) {
+    // Nothing else says when a DaemonSet has changed, which Flagger has to notice.
+    let writers = items(&object["metadata"]["managedFields"]).iter().filter(|_| kind == "DaemonSet");
+    let times: Vec<_> = writers.map(|it| json!({"subresource": it["subresource"], "time": it["time"]})).collect();
+    if let Some(metadata) = object["metadata"].as_object_mut() {
+        metadata.remove("managedFields");
+        metadata.extend((!times.is_empty()).then(|| ("managedFields".into(), times.into())));
+    }
     let mut retain = |pointer, is_kept: fn(&str) -> bool| {
         if let Some(map) = object.pointer_mut(pointer).and_then(Value::as_object_mut) {
             map.retain(|key, _| is_kept(key));
         }
     };
-    retain("/metadata", |key| key != "managedFields");
     retain("/metadata/annotations", |key| key.ends_with("/hook"));
     let pod = match kind {
         "Application" => return retain("/status", |key| key != "history"),

@@ -97,9 +97,11 @@ fn of_canary(canary: &Body, target: &Body, is_promoted: bool) -> Option<Progress
     }
 }
 
-/// Returns when a Deployment has last got a new template or finished one. A DaemonSet does not say that.
+/// Returns when a Deployment has last got a new template or finished one. A DaemonSet only says when it was last written.
 fn changed_at(target: &Body) -> Option<Timestamp> {
-    text(&condition(target, "Progressing")["lastUpdateTime"]).parse().ok()
+    let writes = target.metadata.managed_fields.iter().flatten().filter(|write| write.subresource.is_none());
+    let written = writes.filter_map(|write| Some(write.time.as_ref()?.0)).max();
+    text(&condition(target, "Progressing")["lastUpdateTime"]).parse().ok().or(written)
 }
 
 fn has_present_status(target: &Body) -> bool {

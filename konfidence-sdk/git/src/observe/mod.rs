@@ -79,6 +79,26 @@ impl fmt::Display for Name {
     }
 }
 
+/// The kind of an object that an applier lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct GroupKind<'a> {
+    kind: &'a str,
+    group: &'a str,
+}
+
+impl<'a> GroupKind<'a> {
+    /// Returns that of a resource in an Application's status.
+    pub(crate) fn of(resource: &'a Value) -> Self {
+        Self { kind: text(&resource["kind"]), group: text(&resource["group"]) }
+    }
+}
+
+impl fmt::Display for GroupKind<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.kind, self.group)
+    }
+}
+
 /// Returns what follows the name of an object in `cluster`.
 pub(crate) fn in_cluster(cluster: &str) -> String {
     if cluster.is_empty() { String::new() } else { format!(" in the cluster {cluster}") }
@@ -182,19 +202,17 @@ impl Observed {
     }
 
     /// Returns the kinds among its objects that may start pods, and that are not read as workloads (V110).
-    pub(crate) fn unknown_kinds(&self) -> BTreeSet<String> {
+    pub(crate) fn unknown_kinds(&self) -> BTreeSet<GroupKind<'_>> {
         let kinds: Vec<_> = match (&self.body, self.name.kind) {
-            (Some(body), Kind::Application) => {
-                argocd::resources(body).map(|it| [text(&it["group"]), text(&it["kind"])]).collect()
-            }
-            (Some(body), _) => flux::applied(body).map(|[group, kind, ..]| [group, kind]).collect(),
+            (Some(body), Kind::Application) => argocd::resources(body).map(GroupKind::of).collect(),
+            (Some(body), _) => flux::applied(body).map(|[group, kind, ..]| GroupKind { kind, group }).collect(),
             (None, _) => Vec::new(),
         };
-        let is_unknown = |[group, kind]: &[&str; 2]| match WorkloadName::new(group, kind, "", "") {
+        let is_unknown = |GroupKind { kind, group }: &GroupKind<'_>| match WorkloadName::new(group, kind, "", "") {
             Some(workload) => workload.kind == WorkloadKind::Rollout && self.has_unread_rollout,
             None => kinds::may_start_pods(group, kind),
         };
-        kinds.into_iter().filter(is_unknown).map(|[group, kind]| format!("{kind}.{group}")).collect()
+        kinds.into_iter().filter(is_unknown).collect()
     }
 
     /// Returns the kinds among its objects that deploy something in turn. Its own status does not say whether that runs.

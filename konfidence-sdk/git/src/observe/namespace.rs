@@ -12,8 +12,11 @@ pub(super) trait Objects {
 
     fn get(&self, kind: &str, name: &str) -> Option<Body>;
 
-    /// Returns at least the pods of a workload, the Jobs of a CronJob, or the workloads of a HelmRelease. `None` asks for all.
-    fn list(&self, kind: &str, owner: Option<&str>) -> Vec<Body>;
+    /// Returns at least the pods of a workload, the Jobs of a CronJob, or the workloads of a HelmRelease.
+    fn list(&self, kind: &str, owner: &str) -> Vec<Body>;
+
+    /// Returns the Rollout that takes its template from this Deployment.
+    fn rollout_of(&self, deployment: &str) -> Option<Body>;
 }
 
 /// Adds the workloads that `observed` has applied in `namespace`, and names those that are missing.
@@ -24,7 +27,7 @@ pub(super) fn add_workloads(observed: &mut Observed, namespace: &str, objects: &
         for kind in WorkloadKind::BUILT_IN.into_iter().chain([WorkloadKind::Rollout]) {
             // Flagger may copy the labels of its target to the primary.
             let is_installed = |body: &&Body| flux::installs(release, body) && body.owner("Canary").is_none();
-            let bodies = objects.list(kind.as_str(), Some(release.name()));
+            let bodies = objects.list(kind.as_str(), release.name());
             names.extend(bodies.iter().filter(is_installed).map(|body| name(kind, body.name())));
         }
     }
@@ -56,17 +59,16 @@ pub(super) fn add_workloads(observed: &mut Observed, namespace: &str, objects: &
 fn read(name: WorkloadName, body: &Body, objects: &impl Objects) -> Workload {
     let referenced = canaries::referenced_by(body).and_then(|deployment| objects.get("Deployment", deployment));
     let completed = referenced.map(|deployment| canaries::with_template(body.clone(), &deployment));
-    let pods = objects.list("Pod", Some(&name.name));
-    let jobs = if name.kind == WorkloadKind::CronJob { objects.list("Job", Some(&name.name)) } else { Vec::new() };
+    let pods = objects.list("Pod", &name.name);
+    let jobs = if name.kind == WorkloadKind::CronJob { objects.list("Job", &name.name) } else { Vec::new() };
     Workload::new(name, completed.as_ref().unwrap_or(body), &pods).with_jobs(&jobs)
 }
 
 /// A Deployment without replicas may be only the template of a Rollout that another applier has created, or that is not read.
 fn of_idle_deployment(name: WorkloadName, body: &Body, has_unread_rollout: bool, objects: &impl Objects) -> Workload {
-    let rollouts = objects.list("Rollout", None);
-    if let Some(rollout) = rollouts.iter().find(|rollout| canaries::referenced_by(rollout) == Some(&name.name)) {
+    if let Some(rollout) = objects.rollout_of(&name.name) {
         let name = WorkloadName { kind: WorkloadKind::Rollout, name: rollout.name().into(), ..name };
-        return read(name, rollout, objects);
+        return read(name, &rollout, objects);
     }
     let workload = read(name, body, objects);
     if has_unread_rollout {

@@ -8,7 +8,7 @@ use std::collections::btree_map::Entry;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::{Key, Query, StoreError};
 
-use super::canaries::ROLLOUT_HASH;
+use super::canaries::{ROLLOUT_HASH, referenced_by};
 use super::kinds::{self, Body};
 use super::namespace::{Objects, add_workloads};
 use super::workloads::{Workload, WorkloadKind};
@@ -44,12 +44,16 @@ impl Objects for Lists {
         self.all(kind).iter().find(|body| body.name() == name).cloned()
     }
 
-    fn list(&self, kind: &str, owner: Option<&str>) -> Vec<Body> {
+    fn list(&self, kind: &str, name: &str) -> Vec<Body> {
         let is_owned = |body: &&Body| {
             let mut owners = body.metadata.owner_references.iter().flatten();
-            kind != "Pod" || owner.is_none_or(|name| owners.any(|owner| owner.name.starts_with(name)))
+            kind != "Pod" || owners.any(|owner| owner.name.starts_with(name))
         };
         self.all(kind).iter().filter(is_owned).cloned().collect()
+    }
+
+    fn rollout_of(&self, deployment: &str) -> Option<Body> {
+        self.all("Rollout").iter().find(|rollout| referenced_by(rollout) == Some(deployment)).cloned()
     }
 }
 

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::kinds::Body;
-use super::{canaries, cause, condition, image_name, items, text};
+use super::{GroupKind, canaries, cause, condition, image_name, items, text};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(crate) enum WorkloadKind {
@@ -25,6 +25,15 @@ impl WorkloadKind {
     /// Kubernetes' own kinds. Pods count only where all of them may be read.
     pub(super) const BUILT_IN: [Self; 5] =
         [Self::Deployment, Self::StatefulSet, Self::DaemonSet, Self::CronJob, Self::Job];
+
+    pub(crate) fn with_group(self) -> GroupKind<'static> {
+        let group = match self {
+            Self::Deployment | Self::StatefulSet | Self::DaemonSet => "apps",
+            Self::CronJob | Self::Job => "batch",
+            Self::Rollout => "argoproj.io",
+        };
+        GroupKind { kind: self.as_str(), group }
+    }
 
     pub(super) fn as_str(self) -> &'static str {
         match self {

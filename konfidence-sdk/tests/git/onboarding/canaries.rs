@@ -6,12 +6,15 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use konfidence_sdk::clock::Clock;
 use konfidence_sdk::project::{Place, Request};
+use konfidence_sdk_git::kinds;
 use serde_json::{Value, json};
 
 use super::has;
 use super::safety::{Pod, deployment};
-use super::world::{Team, ready, story};
+use super::world::{Team, file, ready, story};
+use crate::world::World;
 
 /// How long an analysis takes. That is longer than the timeout of a release.
 const ANALYSIS: i64 = 900;
@@ -59,6 +62,39 @@ fn flagger(analysis: &Analysis<'_>) -> Vec<Value> {
     let target = idle_deployment(analysis);
     let canary = json!({"apiVersion": "flagger.app/v1beta1", "kind": "Canary", "metadata": target["metadata"], "status": status});
     vec![target, primary, pod, canary]
+}
+
+/// Returns the objects of [`flagger`] with `DaemonSets`, which have no conditions.
+fn flagger_with_daemon_set(analysis: &Analysis<'_>) -> Vec<Value> {
+    let mut all = flagger(analysis);
+    for (count, workload) in all[..2].iter_mut().enumerate() {
+        workload["kind"] = "DaemonSet".into();
+        workload["spec"] = json!({"template": workload["spec"]["template"]});
+        workload["status"] = json!({
+            "observedGeneration": 1, "desiredNumberScheduled": count, "currentNumberScheduled": count,
+            "updatedNumberScheduled": count, "numberAvailable": count,
+        });
+    }
+    let [applied, reported] = [analysis.began, analysis.now].map(|time| Timestamp::from_second(time).unwrap());
+    all[0]["metadata"]["managedFields"] = json!([{"time": applied}, {"subresource": "status", "time": reported}]);
+    all[2]["metadata"]["labels"] = json!({"controller-revision-hash": analysis.stable});
+    json_patch::merge(
+        &mut all[2]["metadata"]["ownerReferences"][0],
+        &json!({"kind": "DaemonSet", "name": "cart-primary"}),
+    );
+    all
+}
+
+/// Returns the objects of Flagger for a chart that keeps its image. Until Flagger looks, the last analysis has succeeded.
+fn with_one_image(mut all: Vec<Value>, analysis: &Analysis<'_>) -> Vec<Value> {
+    let spec = json!({"containers": [{"image": "nginx:1"}]});
+    all[0]["spec"]["template"]["spec"] = spec.clone();
+    all[1]["spec"]["template"]["spec"] = spec.clone();
+    all[2]["spec"] = spec;
+    if analysis.now < analysis.began + 60 {
+        json_patch::merge(&mut all[3]["status"], &json!({"phase": "Succeeded", "lastAppliedSpec": analysis.stable}));
+    }
+    all
 }
 
 fn rollout(analysis: &Analysis<'_>) -> Vec<Value> {
@@ -111,7 +147,7 @@ impl Team {
 
 #[test]
 fn v109_only_a_version_that_passes_its_analysis_goes_on() {
-    for tool in [flagger, rollout, rollout_with_reference] {
+    for tool in [flagger, flagger_with_daemon_set, rollout, rollout_with_reference] {
         story(|team| {
             team.analyse(tool, &["dev:v2", "prod:v4"]);
             team.set_up("approval: false", |_| ());
@@ -134,6 +170,107 @@ fn v109_only_a_version_that_passes_its_analysis_goes_on() {
             team.assert_prod_has("v3");
         });
     }
+}
+
+#[test]
+fn v109_a_chart_that_keeps_its_image_waits_for_flagger() {
+    let tools: [Tool; 2] = [|it| with_one_image(flagger(it), it), |it| with_one_image(flagger_with_daemon_set(it), it)];
+    for tool in tools {
+        story(|team| {
+            team.is_chart.set(true);
+            team.analyse(tool, &["dev:v2"]);
+            let file = file("approval: false").replace("'**.tag'", "tag, value: '{version}'");
+            ready(team.project.set_up(&team.plan(&file, |_| ()).unwrap(), team)).unwrap();
+            team.wait();
+            team.commit("cart/dev", "tag: v2");
+            team.pass(60);
+            has(&team.status(), "cart | v1 → v2");
+            team.pass(ANALYSIS + 180);
+            has(&team.status(), "v2 failed");
+            team.assert_prod_has("v1");
+            team.commit("cart/dev", "tag: v3");
+            team.pass(2 * ANALYSIS + 300);
+            has(&team.status(), "cart | v3 | v3 |");
+        });
+    }
+}
+
+/// Puts the objects of an analysis into a project with `components`, and lets its applier report them as applied.
+fn apply(world: &World, tool: Tool, analysis: &Analysis<'_>) {
+    let (mut resources, mut entries) = (Vec::new(), Vec::new());
+    for object in tool(analysis) {
+        let mut object: Value = serde_json::from_str(&object.to_string().replace("cart:", "web:")).unwrap();
+        let (kind, name) = (object["kind"].as_str().unwrap().to_owned(), object["metadata"]["name"].clone());
+        let group = object["apiVersion"].as_str().and_then(|it| it.split('/').next()).unwrap_or("apps");
+        if object["metadata"]["ownerReferences"].is_null() {
+            resources.push(json!({"group": group, "kind": kind, "namespace": "seen", "name": name}));
+            entries.push(json!({"id": format!("seen_cart_{group}_{kind}")}));
+        }
+        object["metadata"]["labels"]["helm.toolkit.fluxcd.io/name"] = "dev".into();
+        object["metadata"]["labels"]["helm.toolkit.fluxcd.io/namespace"] = "shop".into();
+        match &*kind {
+            "Deployment" => world.put::<kinds::Deployment>(object),
+            "Rollout" => world.put::<kinds::Rollout>(object),
+            "Canary" => world.put::<kinds::Canary>(object),
+            _ => world.put::<kinds::Pod>(object),
+        }
+    }
+    let status = json!({
+        "conditions": [{"type": "Ready", "status": "True", "observedGeneration": 1}],
+        "lastAttemptedConfigDigest": analysis.tag, "inventory": {"entries": entries},
+    });
+    let metadata = json!({"namespace": "shop", "name": "dev", "generation": 1});
+    world.put::<kinds::HelmRelease>(
+        json!({"metadata": metadata, "spec": {"targetNamespace": "seen"}, "status": status}),
+    );
+    world.sync(&json!({"resources": resources, "summary": {"images": []}}));
+}
+
+#[test]
+fn v109_components_wait_for_an_analysis_under_each_applier() {
+    for applier in ["Application/shop/dev", "HelmRelease/shop/dev"] {
+        for tool in [flagger, rollout, rollout_with_reference] {
+            for stable in ["v1", "v2"] {
+                let world = World::new(&json!({}));
+                world.patch::<kinds::Application>(&json!({"spec": {"destination": {"name": "in-cluster"}}}));
+                let began = world.clock.now().as_second();
+                let show = |tag, stable: &str, began, has_ended| {
+                    let now = world.clock.now().as_second();
+                    apply(
+                        &world,
+                        tool,
+                        &Analysis { folder: "seen", tag, stable: stable.into(), began, has_ended, now },
+                    );
+                };
+                show("v1", "v1", began - ANALYSIS, true);
+                world.retarget(&json!({"observe": [applier]}));
+                world.promote("v2");
+                show("v2", "v1", began, false);
+                world.run(ANALYSIS);
+                world.expect("v2", "v1", "");
+                show("v2", stable, began, true);
+                world.run(120);
+                world.run(20);
+                world.expect(stable, stable, "");
+            }
+        }
+    }
+}
+
+#[test]
+fn v109_a_rollout_of_another_applier_is_found_by_its_reference() {
+    fn with_owned_rollout(analysis: &Analysis<'_>) -> Vec<Value> {
+        let mut all = rollout_with_reference(analysis);
+        all[0]["metadata"]["ownerReferences"] = json!([{"apiVersion": "", "kind": "Other", "name": "o", "uid": ""}]);
+        all
+    }
+    story(|team| {
+        team.analyse(with_owned_rollout, &["dev:v2"]);
+        team.set_up("approval: false", |_| ());
+        team.commit("cart/dev", "tag: v2");
+        team.pass(ANALYSIS + 240);
+        has(&team.status(), "Rollout dev/cart was aborted");
+    });
 }
 
 #[test]

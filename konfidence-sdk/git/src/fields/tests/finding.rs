@@ -45,6 +45,8 @@ fn v113_a_digest_moves_with_its_tag_or_the_tag_is_refused() {
         "image: {repository: r.io/web, tag: v1, sha: HEX}",
         "image: {repository: r.io/web, tag: v1, sha: 'sha256:HEX'}",
         "image: {repository: r.io/web, tag: v1, digest: HEX}",
+        "image: {repository: r.io/web, tag: v1, hash: 'sha256:HEX'}",
+        "image: {repository: r.io/web, tag: v1, hash: HEX}",
         "image: {repository: r.io/web, tag: v1, shasum: \"HEX\"}",
         "web: {image: r.io/web, imageTag: v1, imageDigest: 'sha256:HEX'}",
     ] {
