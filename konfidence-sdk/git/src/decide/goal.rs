@@ -4,7 +4,7 @@ use konfidence_sdk_core::marks::{ALLOWANCE, Marked};
 use konfidence_sdk_core::release::eligibility::{Candidate, Effect, Objection};
 use konfidence_types::deployer::DeployerReason::InvalidVector;
 
-use super::{Obstacle, eligibility, guards, own_changes, rollbacks};
+use super::{Obstacle, eligibility, guards, jobs, own_changes, rollbacks};
 use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::load::{StageVector, View};
@@ -133,9 +133,9 @@ fn after_failure<'a>(
         );
     }
     // A revert does not wait for the review of a newer vector, whose pull request is opened again afterwards.
-    match revert
-        .filter(|revert| is_successor && view.target.pull_request && guards::risk(view, record, revert).is_none())
-    {
+    // Nor does it wait for one that the stage's files do not allow (V138).
+    let would_wait = view.target.pull_request || (jobs::has_refused_files(view) && !view.is_rollback());
+    match revert.filter(|revert| is_successor && would_wait && guards::risk(view, record, revert).is_none()) {
         Some(revert) => (Some(revert), None),
         None => (Some(wanted), None),
     }

@@ -3,7 +3,7 @@
 use konfidence_sdk_base::images::is_known_store;
 use konfidence_sdk_core::deployers::Verdict;
 use konfidence_sdk_core::release::way_back::{Flaw, way_back};
-use konfidence_types::deployer::DeployerReason::{InvalidLandscape, ReturnFailed};
+use konfidence_types::deployer::DeployerReason::{Deploying, InvalidLandscape, ReturnFailed};
 use konfidence_types::git::GitField;
 
 use super::forms;
@@ -53,6 +53,10 @@ pub(super) fn check(view: &View, record: &mut Record, goal: &Goal<'_>) -> Option
             );
             return Some((InvalidLandscape, message));
         }
+    }
+    let way_back = view.exchange.as_ref().and_then(|(last, _)| last.question.way_back.as_ref());
+    if way_back.is_some_and(|checked| checked.values != goal.values) {
+        return Some((Deploying, "this vector waits until the stage's files have been checked for it".into()));
     }
     let risk = risk(view, record, goal)?;
     record.held.take_if(|held| held.id != goal.stage_vector.id);

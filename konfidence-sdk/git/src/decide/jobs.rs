@@ -7,14 +7,14 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::deployers::REQUESTED_AT;
 use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
-use konfidence_sdk_core::release::eligibility::{Histories, Origin};
+use konfidence_sdk_core::release::eligibility::{Candidate, Histories, Objection, Origin};
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
 use kube::core::ApiResource;
 use serde_json::{Value, json};
 
 use super::{INTERVAL, confirmed, eligibility, forms, goal, release, suspects, writing};
 use crate::domain::Nudge;
-use crate::exchange::{Answer, Exchange, NextPush, Question, follows_head};
+use crate::exchange::{Answer, Exchange, NextPush, Question, WayBack, follows_head};
 use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::kinds::{Application, Body, HelmRelease};
@@ -53,7 +53,38 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
         candidate,
         earlier: if needs_histories { view.source.branches.clone() } else { Vec::new() },
         next_push: next_push.map(|id| NextPush { id: id.clone(), goes_back: goal::goes_back(view, id) }),
+        way_back: way_back(view, wanted.as_ref(), &objections),
     }
+}
+
+/// Returns the revert or rollback that is due or has yet to run, once the stage's files have been refused (V138).
+fn way_back(view: &View, wanted: Option<&Candidate>, objections: &[Objection]) -> Option<WayBack> {
+    let committed = view.record.committed.as_ref().filter(|_| has_refused_files(view))?;
+    if let Some(pending) = &view.record.pending {
+        // A release that is being withdrawn writes nothing, and has to end first.
+        let is_ending = !matches!(pending.release.phase, Phase::Pushing | Phase::Proposing);
+        let is_in_the_way = is_ending && (committed.phase.failure().is_some() || view.is_rollback());
+        return (is_in_the_way || pending.release.goes_back).then(WayBack::default);
+    }
+    let goal = goal::goal(view, &view.record, wanted, objections).0;
+    if let Some(goal) = goal.filter(|it| it.is_partial || it.stage_vector.id != committed.id) {
+        let goes_back = goal::goes_back(view, &goal.stage_vector.id);
+        return goes_back.then(|| WayBack { values: goal.values, left: committed.values.clone() });
+    }
+    let has_returned = committed.phase == Phase::Running && view.is_active(&committed.id);
+    (committed.goes_back && !has_returned)
+        .then(|| WayBack { values: committed.values.clone(), left: committed.replaced.clone() })
+}
+
+/// Returns whether the stage's files have been refused, and have since been checked at most for a way back.
+pub(super) fn has_refused_files(view: &View) -> bool {
+    view.exchange.as_ref().is_some_and(|(last, _)| last.question.way_back.is_some()) || refusal_of_files(view).is_some()
+}
+
+/// Returns why the last exchange has refused a line of the stage's files, if it has.
+pub(super) fn refusal_of_files(view: &View) -> Option<&Fault> {
+    let failed = view.exchange.as_ref()?.1.latest()?.as_ref().err()?;
+    matches!(failed.fault, Fault::Line { .. }).then_some(&failed.fault)
 }
 
 /// Returns the latest answer to `question`, or why there is none. `None`: it has not been asked yet.

@@ -1,6 +1,7 @@
 //! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
 use jiff::Timestamp;
+use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
 use konfidence_types::condition_type::READY;
@@ -15,7 +16,7 @@ use konfidence_types::git::{COMMIT, GIT_NOT_READ, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
 
 use super::watching::Watch;
-use super::{Obstacle, confirmed, failures, forms, goal, writing};
+use super::{Obstacle, confirmed, failures, forms, goal, jobs, writing};
 use crate::load::View;
 use crate::observe::{Observed, Sight};
 use crate::record::{Aborted, Pending, Phase};
@@ -105,6 +106,11 @@ impl Findings<'_> {
         let is_committed =
             record.pending.is_none() && record.committed.as_ref().is_some_and(|release| release.id == id);
         let progress = self.watch.filter(|_| is_committed).map(|watch| watch.progress.clone());
+        // An applier that cannot render a chart beside its lock file does not say what to do about that.
+        let progress = progress.map(|(reason, text)| match jobs::refusal_of_files(view) {
+            Some(refusal) if reason != VectorDeployed => (reason, format!("{}; {text}", foreign(&refusal.to_string()))),
+            _ => (reason, text),
+        });
         // A vector with the other writer's values adopts them as soon as git has been read again.
         let values = goal::values_of(view, record, &view.wanted).and_then(Result::ok);
         let adopts =

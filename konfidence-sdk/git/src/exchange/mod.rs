@@ -10,6 +10,7 @@ mod origin;
 mod proposal;
 mod rereading;
 mod turns;
+mod way_back;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use konfidence_types::git::GitTarget;
 pub(crate) use origin::Origin;
 pub(crate) use proposal::{Proposal, is_open};
 pub(crate) use turns::Turns;
+pub(crate) use way_back::WayBack;
 
 use crate::configuration::Sides;
 use crate::fault::Fault;
@@ -53,6 +55,8 @@ pub(crate) struct Question {
     pub(crate) earlier: Vec<Branch>,
     /// The release that is pushed next, unless the answer speaks against it.
     pub(crate) next_push: Option<NextPush>,
+    /// While the files are refused: the revert or rollback that they may still allow. The answer then allows nothing else.
+    pub(crate) way_back: Option<WayBack>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -260,15 +264,15 @@ impl Exchange {
     }
 
     async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, Fault> {
-        Ok(fields::read_target(&self.question.target, &self.files(git, commit).await?)?.0)
+        Ok(fields::read_despite_pins(&self.question.target, &self.files(git, commit).await?)?.0)
     }
 
     /// Returns the values at a commit that may become the parent of ours, and whether one is marked for another updater.
     async fn writable_values(&self, git: &dyn Git, commit: &str) -> Result<(Values, bool), Fault> {
         let target = &self.question.target;
         let files = self.files(git, commit).await?;
-        let read = fields::read_target(target, &files)?;
-        self.own_keys.check(&target.fields, &files)?;
+        let read = fields::read_despite_pins(target, &files)?;
+        self.check_files(git, commit, &files, &read.0).await?;
         Ok(read)
     }
 

@@ -113,6 +113,7 @@ mod tests {
                 remote,
                 target,
                 serial: 0,
+                way_back: None,
                 pending: None,
                 wanted: None,
                 candidate: None,

@@ -237,7 +237,10 @@ impl Exchange {
         }
         let target = &self.question.target;
         let files = self.files(git, head).await?;
-        let values = fields::read_target(target, &files).map(|(values, _)| values);
+        let values = fields::read_despite_pins(target, &files).map(|(values, _)| values);
+        // The pins of a way back are judged on the branch itself (V138).
+        let values =
+            if pending.release.goes_back { values } else { fields::pins::refuse(&target.fields, &files).and(values) };
         if !values.is_ok_and(|values| fields::differing(&target.fields, &values, &pending.release.values).is_empty()) {
             return Ok(Content::OtherVersions);
         }

@@ -10,6 +10,7 @@ pub(crate) mod owners;
 pub(crate) mod parsed;
 pub(crate) mod path;
 pub(crate) mod patterns;
+pub(crate) mod pins;
 pub(crate) mod repository;
 #[cfg(test)]
 mod tests;
@@ -122,7 +123,14 @@ pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, Fault> 
 
 /// Returns the same, and whether a field is marked for another updater. Only the first stage of an app may be (V31).
 pub(crate) fn read_target(target: &GitTarget, files: &Files) -> Result<(Values, bool), Fault> {
-    read_marked(&target.fields, files, target.app.as_ref().is_some_and(|app| app.source.is_none()))
+    let read = read_despite_pins(target, files)?;
+    pins::refuse(&target.fields, files)?;
+    Ok(read)
+}
+
+/// Returns the same, even if a digest, a lock file or a vendored chart would outweigh a new value.
+pub(crate) fn read_despite_pins(target: &GitTarget, files: &Files) -> Result<(Values, bool), Fault> {
+    read_values(&target.fields, files, target.app.as_ref().is_some_and(|app| app.source.is_none()))
 }
 
 /// Returns whether a comment marks `field` for another updater.
@@ -131,6 +139,12 @@ pub(crate) fn is_marked(field: &GitField, files: &Files) -> bool {
 }
 
 pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: bool) -> Result<(Values, bool), Fault> {
+    let read = read_values(fields, files, allows_updaters)?;
+    pins::refuse(fields, files)?;
+    Ok(read)
+}
+
+fn read_values(fields: &[GitField], files: &Files, allows_updaters: bool) -> Result<(Values, bool), Fault> {
     let mut has_updater = false;
     let mut values = Values::new();
     let mut taken = BTreeSet::new();
@@ -149,24 +163,6 @@ pub(crate) fn read_marked(fields: &[GitField], files: &Files, allows_updaters: b
             return refusal(
                 "two fields point to the same value in this file; give each field and each stage a separate value",
             );
-        }
-        if !is_chart(field) && !place.digests.iter().all(|digest| has_field(fields, field, text, *digest)) {
-            return refusal(
-                "the image is also pinned by a digest, so changing only this tag would keep the old image running; \
-                 add a field for the digest, whose `value` contains {digest}, or {sha256} if it lacks `sha256:`",
-            );
-        }
-        if let Some([lock, vendored]) = neighbours(field)
-            && let Some(chart) = dependency_at(text, place.span.start)
-        {
-            let is_vendored =
-                files.get(&vendored).is_some_and(|names| names.lines().any(|name| name.starts_with(&chart)));
-            if is_vendored || files.contains_key(&lock) {
-                let pin = if is_vendored { vendored } else { lock };
-                return refusal(&format!(
-                    "{pin} pins this chart dependency, so Helm would ignore or refuse a new version; remove {pin} from git"
-                ));
-            }
         }
         values.insert(key(field), text[place.span].to_owned());
     }

@@ -5,6 +5,7 @@ mod configuration;
 mod evidence;
 mod following;
 mod gates;
+mod pins;
 mod recovery;
 mod released;
 mod safety;

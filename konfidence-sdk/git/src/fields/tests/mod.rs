@@ -73,6 +73,7 @@ fn v5_a_dependency_that_a_lock_or_a_copy_pins_is_refused() {
         ("a/requirements.yaml", "a/charts", "redis-1.tgz\n", true),
         ("a/Chart.yaml", "a/charts", "redis\n", true),
         ("a/Chart.yaml", "a/charts", "web\n", false),
+        ("a/Chart.yaml", "a/charts", "redis-cluster-1.tgz\n", false),
     ] {
         for path in [Some("dependencies[alias=cache].version"), None] {
             let field = serde_json::json!({"component": "web", "file": file, "path": path});
