@@ -3,7 +3,9 @@
 use std::sync::Once;
 
 use futures::FutureExt;
+use futures::executor::block_on;
 use konfidence_sdk::event::{Event, EventSink};
+use konfidence_sdk::git::Git;
 use konfidence_sdk::kernel::Runner;
 use konfidence_sdk::store::{Key, MemoryStore, ObjectStore, Patch, Version};
 use konfidence_sdk::types::Stage;
@@ -11,7 +13,7 @@ use konfidence_sdk::types::delivery::DeploymentTarget;
 use serde_json::json;
 
 use crate::CLOSED;
-use crate::host::FILE;
+use crate::host::{FILE, remote};
 use crate::world::World;
 
 #[test]
@@ -212,8 +214,9 @@ fn v17_a_release_that_has_failed_before_its_arrival_is_seen_is_reverted() {
         world.promote("v2");
         // The merge, or the push without an answer, arrives and fails while the controllers do not look.
         world.host.merge();
-        if world.host.state().held.take().is_some() {
-            world.edit("v2");
+        let late = world.host.state().held.take();
+        if let Some(late) = late {
+            block_on(world.host.push(&remote(), &late[0])).unwrap();
         }
         world.sync(&json!({"operationState": {"phase": "Failed"}}));
         world.run(20);
