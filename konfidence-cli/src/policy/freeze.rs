@@ -63,8 +63,11 @@ impl Freeze {
         };
         if self.place.kind == Kind::Environments {
             let (key, by) = (Key::new(&cluster.namespace, &self.place.name), cluster.caller().await?);
-            let until = self.duration.map(|duration| after(cluster.clock.now(), duration.as_signed_duration()));
-            let environment = freeze_environment(&cluster.store, &key, Some((&by, &self.reason, until))).await?;
+            let now = cluster.clock.now();
+            let until = self.duration.map(|duration| after(now, duration.as_signed_duration()));
+            let (environment, warning) =
+                freeze_environment(&cluster.store, &key, Some((&by, &self.reason, until)), now).await?;
+            warn(warning.as_slice());
             return self.result.report(&*environment, message(until));
         }
         let stage = stage_of(&cluster, &self.place).await?;
@@ -114,7 +117,8 @@ impl Unfreeze {
         );
         if self.place.kind == Kind::Environments {
             let key = Key::new(&cluster.namespace, &self.place.name);
-            return self.result.report(&*freeze_environment(&cluster.store, &key, None).await?, message);
+            let (environment, _) = freeze_environment(&cluster.store, &key, None, cluster.clock.now()).await?;
+            return self.result.report(&*environment, message);
         }
         let stage = stage_of(&cluster, &self.place).await?;
         let request = Request::from(cluster.author().await?);

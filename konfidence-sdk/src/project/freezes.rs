@@ -191,12 +191,7 @@ impl Entry<'_> {
 fn replaced_freeze(earlier: &StagePolicy, policy: &StagePolicy, now: Timestamp) -> Option<String> {
     let old = earlier.spec.gates.first()?.freeze.as_ref()?;
     let new = policy.spec.gates.first()?.freeze.as_ref()?;
-    let until = old.until.as_ref().map(|time| time.0);
-    if earlier.spec.lifted || until.is_some_and(|until| until <= now) || old.reason == new.reason {
-        return None;
-    }
-    let end = until.map_or_else(|| "further notice".into(), |until| format!("{until:.0}"));
-    Some(format!("this replaces a freeze that was to last until {end}, so an unfreeze ends both: {}", old.reason))
+    konfidence_sdk_core::policy::replaced_freeze(old, new, now).filter(|_| !earlier.spec.lifted)
 }
 
 fn only(place: Place<'_>) -> Result<PolicyTarget, ProjectError> {

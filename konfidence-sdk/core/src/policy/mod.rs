@@ -38,7 +38,9 @@ pub use gates::{GateKind, GateState, Overridden, Votes};
 use konfidence_types::Stage;
 #[doc(hidden)]
 pub use load::{Live, Snapshot};
-pub use operations::{CheckReport, MAX_OVERRIDE, OverrideFor, Refusal, freeze_environment};
+pub use operations::{
+    CheckReport, MAX_OVERRIDE, OverrideFor, Refusal, freeze_environment, is_emergency_stop, replaced_freeze,
+};
 pub use overview::{PromotionGates, RolloutState, StageGates};
 #[doc(hidden)]
 pub use readings::{ReadingSnapshot, ReadingStore, Readings};

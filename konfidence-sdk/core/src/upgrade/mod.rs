@@ -57,6 +57,7 @@ mod labels;
 mod memory;
 mod migrate;
 mod operations;
+mod outlook;
 mod plan;
 mod preview;
 mod progress;

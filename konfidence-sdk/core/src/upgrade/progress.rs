@@ -8,7 +8,7 @@ use konfidence_types::upgrade::{GroupStatus, ResourceRef, RolloutGroup, RunState
 use super::evaluate::{Evaluation, Outcome};
 use super::run::RunExt;
 use super::snapshot::{Group, Snapshot, shards};
-use super::{BindingScope, UpgradeView, Upgrades};
+use super::{BindingScope, UpgradeView, Upgrades, count};
 use crate::kernel::{Reader, Reconciler};
 use crate::store::StoreError;
 
@@ -33,12 +33,12 @@ pub struct GroupProgress {
     /// Beginning and end of each time within the next seven days in which its frozen windows are open. Empty without
     /// windows.
     pub openings: Vec<(Timestamp, Timestamp)>,
-    /// Its entries in the order of their starts. They have an outcome only while the group is the current one of a run in
-    /// progress: afterwards, a binding no longer shows what the run did.
+    /// Its entries in the order of their starts. Outside the current group of a run in progress, a binding does not
+    /// show what the run did, so an entry has an outcome only if the run has recorded it.
     pub entries: Vec<(ResourceRef, Option<EntryOutcome>)>,
 }
 
-/// Where an entry of the current group stands.
+/// Where an entry of a group stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[non_exhaustive]
 pub enum EntryOutcome {
@@ -80,8 +80,9 @@ impl Reconciler<Upgrades> {
             max_failures: group.tolerance(),
             needs_approval: group.rules.needs_approval,
             openings: openings(group, now),
-            entries: match status.rollout_groups.get(index).filter(|_| current == Some(index)) {
-                Some(status) => outcomes(&view, run, snapshot, (group, status), now),
+            entries: match status.rollout_groups.get(index) {
+                Some(status) if current == Some(index) => outcomes(&view, run, snapshot, (group, status), now),
+                Some(status) => recorded(run, group, status),
                 None => group.entries.iter().map(|entry| (entry.resource.clone(), None)).collect(),
             },
         });
@@ -110,6 +111,34 @@ fn outcomes(
             Outcome::InFlight(_) => EntryOutcome::InFlight,
         };
         (entry.resource.clone(), Some(outcome))
+    });
+    outcomes.collect()
+}
+
+/// Derives the outcomes of a group that is not the current one from the run's failures, skips and counts.
+fn recorded(run: &UpgradeRun, group: &Group, status: &GroupStatus) -> Vec<(ResourceRef, Option<EntryOutcome>)> {
+    let failures = run.stored().failures.iter().filter(|failure| failure.group == status.name);
+    let failed: BTreeSet<_> = failures.map(|failure| (&failure.namespace, &failure.name)).collect();
+    let has_failed = |resource: &ResourceRef| failed.contains(&(&resource.namespace, &resource.name));
+    let resources = || group.entries.iter().map(|entry| &entry.resource);
+    let listed: BTreeSet<_> = run.spec.skip.iter().collect();
+    let mut skipped: BTreeSet<_> = resources().filter(|it| listed.contains(it) && !has_failed(it)).collect();
+    // The list of failures is capped, and a resource also counts as skipped if its binding is gone.
+    let is_complete = status.is_closed() && count(failed.len()) == status.failed;
+    let has_succeeded = is_complete && (status.skipped == 0 || count(skipped.len()) == status.skipped);
+    // A skip that came after the group had closed was for a later group.
+    if status.is_closed() && count(skipped.len()) > status.skipped {
+        skipped.clear();
+    }
+    let outcomes = resources().map(|resource| {
+        let outcome = if has_failed(resource) {
+            Some(EntryOutcome::Failed)
+        } else if skipped.contains(resource) {
+            Some(EntryOutcome::Skipped)
+        } else {
+            has_succeeded.then_some(EntryOutcome::Succeeded)
+        };
+        (resource.clone(), outcome)
     });
     outcomes.collect()
 }

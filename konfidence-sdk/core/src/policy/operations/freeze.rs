@@ -38,6 +38,26 @@ fn ensure_no_shorter(stored: Option<&Freeze>, until: Option<Timestamp>) -> Resul
     })
 }
 
+fn has_ended(freeze: &Freeze, now: Timestamp) -> bool {
+    freeze.until.as_ref().is_some_and(|until| until.0 <= now)
+}
+
+/// Returns whether `policy` is one that a freeze has created, and still holds at `now`.
+pub fn is_emergency_stop(policy: &StagePolicy, now: Timestamp) -> bool {
+    let spec = &policy.spec;
+    !spec.lifted
+        && policy.metadata.name.as_deref() == Some(&*name_of(&spec.target))
+        && spec.gates.iter().filter_map(|gate| gate.freeze.as_ref()).any(|freeze| !has_ended(freeze, now))
+}
+
+/// Returns a warning that names `old`, if that still held at `now` and had another reason or user than `new`.
+pub fn replaced_freeze(old: &Freeze, new: &Freeze, now: Timestamp) -> Option<String> {
+    (!has_ended(old, now) && old.reason != new.reason).then(|| {
+        let end = old.until.as_ref().map_or_else(|| "further notice".into(), |until| format!("{:.0}", until.0));
+        format!("this replaces a freeze that was to last until {end}, so an unfreeze ends both: {}", old.reason)
+    })
+}
+
 impl GateState {
     /// Returns what to pass to `unfreeze`, if this gate of `stage` is an emergency stop.
     pub fn frozen_target(&self, stage: &StageName) -> Option<PolicyTarget> {
@@ -146,7 +166,8 @@ impl Reconciler<Policies> {
     }
 }
 
-/// Gives an Environment the gate `emergency` with a user, a reason and an end, or with `None` removes it.
+/// Gives an Environment the gate `emergency` with a user, a reason and an end, or with `None` removes it. Returns
+/// the Environment, and the warning of [`replaced_freeze`].
 ///
 /// # Errors
 ///
@@ -155,12 +176,13 @@ pub async fn freeze_environment<S: ObjectStore<Environment> + ?Sized>(
     store: &S,
     key: &Key<Environment>,
     freeze: Option<(&str, &str, Option<Timestamp>)>,
-) -> Result<Arc<Environment>, Refusal> {
+    now: Timestamp,
+) -> Result<(Arc<Environment>, Option<String>), Refusal> {
     let mut gate = TimeGate::default();
     (gate.name, gate.freeze) =
         (EMERGENCY.into(), freeze.map(|(by, reason, until)| stop(by, reason, until)).transpose()?);
     let is_frozen = |environment: &Environment| environment.spec.gates.iter().any(|gate| gate.name == EMERGENCY);
-    let written: Arc<Environment> = operate(|| async {
+    let (written, warning): (Arc<Environment>, Option<String>) = operate(|| async {
         let stored = store
             .get_live(key)
             .await?
@@ -177,7 +199,8 @@ pub async fn freeze_environment<S: ObjectStore<Environment> + ?Sized>(
             environment.spec.gates.retain(|gate| gate.name != EMERGENCY);
             environment.spec.gates.extend(freeze.map(|_| gate.clone()));
         });
-        Ok(store.patch(key, &patch).await)
+        let warning = present.zip(gate.freeze.as_ref()).and_then(|(old, new)| replaced_freeze(old, new, now));
+        Ok(store.patch(key, &patch).await.map(|written| (written, warning)))
     })
     .await?;
     if is_frozen(&written) != freeze.is_some() {
@@ -186,5 +209,5 @@ pub async fn freeze_environment<S: ObjectStore<Environment> + ?Sized>(
             format!("Environment {key} has not stored the gate: install the CRDs of this release"),
         ));
     }
-    Ok(written)
+    Ok((written, warning))
 }

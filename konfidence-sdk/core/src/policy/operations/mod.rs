@@ -10,7 +10,7 @@ mod records;
 mod rollout;
 
 pub use self::acceptance::{accept_adoption, accept_findings};
-pub use self::freeze::freeze_environment;
+pub use self::freeze::{freeze_environment, is_emergency_stop, replaced_freeze};
 pub use self::overrides::{MAX_OVERRIDE, OverrideFor};
 pub use self::records::{CheckReport, cast_vote};
 use super::snapshot::StageView;

@@ -161,7 +161,7 @@ impl<'a> RunDraft<'a, '_> {
     fn advance(&mut self) -> Checked<()> {
         let (view, run) = (self.view, self.run);
         if run.is_suspended() || run.superseded_by().is_some() {
-            self.wait(WaitReason::Suspended, "The run is suspended; set spec.suspend to false to continue");
+            self.wait(WaitReason::Suspended, "The run is suspended");
         }
         if run.superseded_by().is_some() && !self.was_in_progress() {
             return self.unlist();
