@@ -2,7 +2,7 @@
 // The server renders every page, and the URL holds all state.
 
 import { dismiss, present } from "./dialogs.js";
-import { send } from "./forms.js";
+import { preview, send, tieSoak } from "./forms.js";
 import { awaitUntil, connect, lost, outdatedSince, refresh, showConnection } from "./live.js";
 import { formatTimes, setClock } from "./times.js";
 
@@ -14,14 +14,18 @@ let typingTimer = 0;
  */
 function onInput(event) {
   const field = event.target;
+  if (field instanceof HTMLInputElement) tieSoak(field);
   if (!(field instanceof HTMLInputElement) || !field.form?.hasAttribute("data-instant")) return;
   const url = new URL(`?${new URLSearchParams({ [field.name]: field.value })}`, field.form.action);
   clearTimeout(typingTimer);
   typingTimer = setTimeout(() => open(url.href, location.pathname === url.pathname), 200);
 }
 
-/** @param {string} url */
-function open(url, replaces = document.querySelector("dialog") !== null) {
+/**
+ * A dialog adds no step to the history, because that would be a dead one after the dialog is closed.
+ * @param {string} url
+ */
+function open(url, replaces = document.querySelector("dialog") !== null || new URL(url, location.href).searchParams.has("dialog")) {
   if (outdatedSince !== undefined) return;
   history[replaces ? "replaceState" : "pushState"](null, "", url);
   refresh();
@@ -79,6 +83,7 @@ function start() {
   document.addEventListener("click", onClick);
   document.addEventListener("submit", onSubmit);
   document.addEventListener("input", onInput);
+  document.addEventListener("change", preview);
   document.addEventListener("keydown", onKey);
   document.addEventListener("visibilitychange", connect);
   addEventListener("popstate", refresh);

@@ -63,6 +63,9 @@ export function updateDialog(page) {
     shown?.close();
     shown?.remove();
     if (wanted) present(document.body.appendChild(wanted));
+    // The user has chosen another decision about the same thing.
+    const [typed, note] = [shown, wanted].map((dialog) => dialog?.querySelector("textarea"));
+    if (typed && note) note.value = typed.value;
   } else if (isSending) {
     return;
   } else if (!wanted) {
@@ -72,7 +75,7 @@ export function updateDialog(page) {
     morph(shown, wanted);
   } else if (refusal && shown.querySelector("[data-allowed]")) {
     freeze(shown, refusal);
-  } else if (wanted.dataset.etag !== shown.dataset.etag) {
+  } else if (wanted.dataset.etag !== shown.dataset.etag || wanted.dataset.expect !== shown.dataset.expect) {
     freeze(shown, "This has changed since you opened the dialog. Look at it again before you decide.");
   } else if (shown.dataset.frozen === undefined) {
     morph(shown, wanted);

@@ -1,8 +1,9 @@
-// Sends a form to the API, and reports the result.
+// Sends a form to the API.
 
 import { dismiss, freeze, isSending, objection, setSending } from "./dialogs.js";
-import { element, part } from "./dom.js";
+import { part } from "./dom.js";
 import { refresh } from "./live.js";
+import { announce, escaped, waits, warningsOf } from "./results.js";
 
 /**
  * Returns the body of the request that a form stands for.
@@ -25,13 +26,44 @@ function bodyOf(form) {
   return body;
 }
 
-/** @param {HTMLFormElement} form */
-async function post(form, path = form.dataset.post ?? "", etag = form.closest("dialog")?.dataset.etag, body = bodyOf(form)) {
+/**
+ * Keeps a stage's box and its soak in step, because a soak counts only while its box is ticked.
+ * @param {HTMLInputElement} field
+ */
+export function tieSoak(field) {
+  const [box, soak] = field.closest(".upstream-choice")?.querySelectorAll("input") ?? [];
+  if (!box || !soak) return;
+  if (field === soak && soak.valueAsNumber > 0) box.checked = true;
+  if (!box.checked) soak.value = "0";
+}
+
+/**
+ * Asks the server what a form would do after this edit.
+ * @param {Event} event
+ */
+export function preview({ target }) {
+  const form = target instanceof Element ? target.closest("form[data-previews]") : null;
+  if (!(form instanceof HTMLFormElement) || !form.isConnected) return;
+  // The last refusal was about other values.
+  if (form.closest("dialog")?.dataset.frozen === undefined) delete part("refusal").dataset.own;
+  const url = new URL(location.href);
+  url.searchParams.set("with", JSON.stringify(bodyOf(form)));
+  history.replaceState(null, "", url);
+  refresh();
+}
+
+/**
+ * @param {string} path
+ * @param {DOMStringMap} shown The `etag` and the digest `expect` of what the user has decided on.
+ * @param {object} body
+ */
+async function post(path, { etag, expect }, body) {
   // The token is asked for now: it is in no page, and another tab may have begun a new session.
   const me = await fetch("/konfidence/v1/me");
   if (!me.ok) return me;
   const headers = new Headers({ "Content-Type": "application/json", "X-CSRF-Token": (await me.json()).csrf ?? "" });
   if (etag) headers.set("If-Match", `"${etag}"`);
+  if (expect) headers.set("Konfidence-Expect", expect);
   return fetch(path, { method: "POST", headers, body: JSON.stringify(body) });
 }
 
@@ -41,16 +73,23 @@ async function post(form, path = form.dataset.post ?? "", etag = form.closest("d
  * @param {HTMLInputElement[]} boxes
  */
 async function postEach(form, boxes) {
-  const ticked = boxes.filter((box) => box.checked);
-  const sent = ticked.map(async (box) => {
-    const response = await post(form, box.value, box.dataset.etag, { ...bodyOf(form), version: box.dataset.version });
-    box.checked = !response.ok;
-    return response.ok ? [] : [`${box.parentElement?.textContent}: ${(await response.json()).detail}`];
+  const sent = boxes.map(async ({ checked, disabled, value, dataset }) => {
+    const line = (/** @type {string} */ text) => `${dataset.name}: ${text}`;
+    if (!checked || disabled) return { lines: [line(`Left out: ${dataset.because ?? "not ticked"}.`)] };
+    const response = await post(value, dataset, { ...bodyOf(form), version: dataset.version });
+    const answer = await response.json();
+    if (!response.ok) return { lines: [line(`Not done: ${answer.detail}.`)], refusal: line(answer.detail) };
+    const isDone = !waits(answer);
+    return { lines: [...(isDone ? [] : [answer.message]), ...warningsOf(answer)].map(line), isRecorded: true, isDone };
   });
-  const refusals = (await Promise.all(sent)).flat();
-  form.dataset.done = `${ticked.length - refusals.length} of ${boxes.length} approved.`;
-  const detail = ticked.length === 0 ? "nothing is ticked" : `${refusals.join("; ")}. ${form.dataset.done}`;
-  return Response.json({ detail }, { status: ticked.length > 0 && refusals.length === 0 ? 200 : 409 });
+  const results = await Promise.all(sent);
+  if (!results.some((result) => result.isRecorded)) {
+    const detail = results.flatMap((result) => result.refusal ?? []).join("; ") || "nothing is ticked";
+    return Response.json({ detail }, { status: 409 });
+  }
+  const done = results.filter((result) => result.isDone).length;
+  const message = ["No release starts yet.", "Done; 1 release starts."][done] ?? `Done; ${done} releases start.`;
+  return Response.json({ message, lines: results.flatMap((result) => result.lines) });
 }
 
 /** @param {HTMLFormElement} form */
@@ -60,17 +99,19 @@ export async function send(form) {
   setSending(true);
   try {
     const boxes = [...form.querySelectorAll("input")].filter((box) => box.name === "each.promotion");
-    const response = await (boxes.length > 0 ? postEach(form, boxes) : post(form));
+    const { post: path = "", then } = form.dataset;
+    const response = await (boxes.length > 0 ? postEach(form, boxes) : post(path, dialog?.dataset ?? {}, bodyOf(form)));
     const answer = await response.json();
-    const { then } = form.dataset;
     if (then !== undefined && (response.ok || !dialog)) {
       const page = dialog && then.endsWith("/") ? then + encodeURIComponent(answer.object.metadata.name) : then;
+      // Back then returns to the page, and not to its dialog.
+      if (dialog) history.replaceState(null, "", dialog.dataset.back);
       location.assign(answer.location ?? page);
       return;
     }
     if (dialog && response.ok) {
       dismiss(dialog);
-      announce(form.dataset, answer.warnings ?? []);
+      announce(dialog.querySelector("h2")?.textContent ?? "", answer);
     } else if (dialog?.isConnected) {
       const why = escaped(`Not done: ${answer.detail}`);
       if (response.status === 412) freeze(dialog, why);
@@ -81,23 +122,4 @@ export async function send(form) {
   }
   setSending(false);
   refresh();
-}
-
-/**
- * As on the pages, characters that are invisible or change the direction of text are shown as escapes.
- * @param {string} text
- */
-function escaped(text) {
-  return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`);
-}
-
-/**
- * @param {DOMStringMap} form What is `done`, and the address of the step that is still needed.
- * @param {string[]} warnings
- */
-function announce({ done = "", next }, warnings) {
-  const message = element("p", "", [done, ...warnings.map((warning) => escaped(`Warning: ${warning}.`))].join(" "));
-  if (next) message.append(" ", Object.assign(element("a", "", "Review…"), { href: next }));
-  part("toast").replaceChildren(message);
-  setTimeout(() => message.remove(), next || warnings.length > 0 ? 30000 : 5000);
 }

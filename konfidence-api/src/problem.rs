@@ -5,6 +5,7 @@ use std::fmt::Display;
 use http::StatusCode;
 use konfidence_sdk::kernel::{Classified, RefusalClass};
 use konfidence_sdk::store::StoreError;
+use konfidence_sdk_core::store::FieldError;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -74,9 +75,14 @@ impl Problem {
     }
 
     pub(crate) fn of(refusal: &dyn Classified) -> Self {
-        if let Some(StoreError::Invalid { fields, .. }) = refusal.store_error() {
+        if let Some(StoreError::Invalid { object, fields, .. }) = refusal.store_error() {
             let errors = fields.iter().map(|it| FieldProblem { field: it.field.clone(), message: it.message.clone() });
-            return Self { errors: errors.collect(), ..Self::new(422, "invalid", refusal) };
+            let detail = if fields.is_empty() {
+                refusal.to_string()
+            } else {
+                format!("{object} is refused: {}", causes(fields))
+            };
+            return Self { errors: errors.collect(), ..Self::new(422, "invalid", detail) };
         }
         if let Some(StoreError::Unavailable { outage: true, .. }) = refusal.store_error() {
             return Self::outage(refusal);
@@ -98,6 +104,18 @@ impl<E: Classified> From<E> for Problem {
     }
 }
 
+/// Words the API server's causes for people. Beside a refused field, one without a field only says that rules were skipped.
+fn causes(all: &[FieldError]) -> String {
+    let has_field = |cause: &FieldError| !matches!(&*cause.field, "" | "<nil>");
+    let worded = all.iter().filter(|cause| has_field(cause) || !all.iter().any(has_field)).map(|cause| {
+        // For a rule about several fields, the server has a placeholder in place of the value.
+        let noise = ["Invalid value: ", "null: ", "\"null\": ", "\"object\": ", "\"array\": "];
+        let rule = noise.iter().fold(&*cause.message, |rest, word| rest.strip_prefix(word).unwrap_or(rest));
+        if has_field(cause) { format!("{}: {rule}", cause.field) } else { rule.to_owned() }
+    });
+    worded.collect::<Vec<_>>().join("; ")
+}
+
 fn kebab_case(code: &str) -> String {
     let mut text = String::new();
     for letter in code.chars() {
@@ -107,4 +125,20 @@ fn kebab_case(code: &str) -> String {
         text.push(letter.to_ascii_lowercase());
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn w13_a_refused_field_is_named_without_placeholders() {
+        let cause = |field: &str, message: &str| FieldError { field: field.into(), message: message.into() };
+        let skipped = cause("<nil>", "Invalid value: null: some validation rules were not checked");
+        let long = cause("spec.after[0].order", "Too long: may not be more than 63 bytes");
+        assert_eq!(causes(&[long, skipped]), "spec.after[0].order: Too long: may not be more than 63 bytes");
+        for rule in ["Invalid value: \"object\": the name is too long", "Invalid value: the name is too long"] {
+            assert_eq!(causes(&[cause("<nil>", rule)]), "the name is too long");
+        }
+    }
 }

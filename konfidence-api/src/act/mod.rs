@@ -1,10 +1,12 @@
 //! Actions: an operation of the SDK, sent to the cluster as the user (W44, W45).
 //!
 //! The same code predicts whether an action is possible (W16): it runs the operation on the cache, and stops at its
-//! first write. So a disabled button shows the refusal that the real operation would give.
+//! first write. So a disabled button shows the refusal that the real operation would give. For an open dialog it runs
+//! to the end, with its writes kept in memory (W139).
 
 mod operation;
 mod orders;
+mod outcome;
 mod perform;
 mod stages;
 mod store;
@@ -18,22 +20,27 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::event::{EventSink, RecordedEvents};
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::project::{Project, ReleaseStore};
-use konfidence_sdk::types::VectorPromotion;
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::types::policy::StagePolicy;
+use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk::upgrade::Upgrades;
+use konfidence_sdk_core::marks::Marked;
+use konfidence_sdk_core::marks::apps::APP;
 use konfidence_sdk_core::promotion::is_version;
 use konfidence_sdk_core::registry::vector::check_name;
 use kube::Client;
 use kube::client::Body;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub(crate) use self::operation::Operation;
 pub(crate) use self::orders::Stage;
+pub(crate) use self::outcome::{Done, Explanation, Rehearsed};
 use self::perform::Performer;
 pub(crate) use self::stages::StageOperation;
 use self::store::Acting;
-use crate::auth::User;
+use crate::auth::{Right, User};
 use crate::http::BASE;
 use crate::problem::{Answer, Problem};
 use crate::read::{Call, Service, encode};
@@ -54,25 +61,6 @@ pub(crate) struct Action {
     name: String,
 }
 
-/// The result of an action.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "Done{K}")]
-pub(crate) struct Done<K> {
-    /// The object as it is stored.
-    pub(crate) object: K,
-    /// Whether the action had been done before, so that nothing was written.
-    pub(crate) repeated: bool,
-    /// What the user has to know, such as that an approval replaces a hotfix, or that a freeze does not stop a rollout.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) warnings: Vec<String>,
-}
-
-impl Done<Value> {
-    fn of(object: Value) -> Self {
-        Self { object, repeated: false, warnings: Vec::new() }
-    }
-}
-
 /// The prediction whether an action is possible.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub(crate) struct Can {
@@ -80,18 +68,18 @@ pub(crate) struct Can {
     /// The missing right, or the state that forbids the action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) because: Option<String>,
-    /// The object that the action would create.
+    /// Whether no other input would help this user.
     #[serde(skip)]
-    pub(crate) creates: Option<Value>,
+    pub(crate) lacks_right: bool,
 }
 
 impl Can {
     pub(crate) fn yes() -> Self {
-        Self { allowed: true, because: None, creates: None }
+        Self { allowed: true, because: None, lacks_right: false }
     }
 
     pub(crate) fn not(because: impl Into<String>) -> Self {
-        Self { allowed: false, because: Some(because.into()), creates: None }
+        Self { allowed: false, because: Some(because.into()), lacks_right: false }
     }
 }
 
@@ -131,13 +119,7 @@ impl Action {
         if call.service.is_read_only {
             return Ok(Some(READ_ONLY.to_owned()));
         }
-        for right in self.operation.rights() {
-            if !call.may(&right, &self.project).await? {
-                let place = if self.project.is_empty() { String::new() } else { format!(" in {}", self.project) };
-                return Ok(Some(format!("you lack the permission {right}{place}")));
-            }
-        }
-        Ok(None)
+        missing(call, &self.project, self.operation.rights()).await
     }
 
     /// Returns the form that is expected, if it promotes a text that is no vector. One that the project has had is
@@ -153,34 +135,56 @@ impl Action {
         Ok((!is_known).then_some(expected))
     }
 
-    /// Predicts whether it is possible. Sends nothing to the cluster but reviews of rights.
-    pub(crate) async fn can(&self, call: &Call) -> Answer<Can> {
+    /// Returns why the operation is not even tried, if it is not.
+    async fn obstacle(&self, call: &Call) -> Answer<Option<Can>> {
         if let Some(because) = self.lacking(call).await? {
-            return Ok(Can::not(because));
+            return Ok(Some(Can { lacks_right: true, ..Can::not(because) }));
         }
-        if let Some(expected) = self.malformed(call).await? {
-            return Ok(Can::not(format!("this is not a vector: {expected}")));
-        }
-        let store = Acting::dry(call.service.store.clone());
-        let performer = Performer { call, action: self, store: store.clone(), tag: None, events: Arc::default() };
-        let outcome = performer.perform().await;
-        let creates = match (store.intended(), outcome) {
-            (Some(written), _) => Some(written),
-            (None, Ok(_)) => None,
-            (None, Err(refusal)) => return Ok(Can::not(Problem::of(&*refusal).detail)),
-        };
-        for right in creates.iter().filter_map(|created| self.operation.rights_for(created)) {
-            if !call.may(&right, &self.project).await? {
-                return Ok(Can::not(format!("you lack the permission {right} in {}", self.project)));
-            }
-        }
-        Ok(Can { creates, ..Can::yes() })
+        Ok(self.malformed(call).await?.map(|expected| Can::not(format!("this is not a vector: {expected}"))))
     }
 
-    /// Performs it as the user, if the object still has the `etag` of `if_match` (W21).
-    pub(crate) async fn perform(&self, call: &Call, if_match: Option<&str>) -> Answer<Done<Value>> {
-        let (service, subject) = (&call.service, self.operation.resource().describe(&self.project, &self.name));
-        if service.is_read_only {
+    /// Runs the operation over a store that does not reach the cluster.
+    async fn dry_run(&self, call: &Call, store: Acting) -> Answer<Done<Value>> {
+        let performer = Performer { call, action: self, store, tag: None, events: Arc::default() };
+        performer.perform().await.map_err(|refusal| Problem::of(&*refusal))
+    }
+
+    /// Predicts whether it is possible. Sends nothing to the cluster but reviews of rights.
+    pub(crate) async fn can(&self, call: &Call) -> Answer<Can> {
+        if let Some(can) = self.obstacle(call).await? {
+            return Ok(can);
+        }
+        let store = Acting::dry(call.service.store.clone());
+        let outcome = self.dry_run(call, store.clone()).await;
+        let Some(written) = store.intended() else {
+            return Ok(outcome.map_or_else(|problem| Can::not(problem.detail), |_| Can::yes()));
+        };
+        Ok(missing(call, &self.project, self.operation.rights_for(&written)).await?.map_or_else(Can::yes, Can::not))
+    }
+
+    /// Returns what it would do now, with this user's rights (W139).
+    pub(crate) async fn rehearse(&self, call: &Call) -> Answer<Rehearsed> {
+        if let Some(can) = self.obstacle(call).await? {
+            return Ok(Rehearsed::refused(can));
+        }
+        Ok(match self.dry_run(call, Acting::rehearsing(call, &self.project)).await {
+            Ok(done) => {
+                let expect = (!self.operation.only_stops()).then(|| done.digest());
+                Rehearsed::of(self.readable(call, done).await, expect)
+            }
+            Err(problem) => Rehearsed::refused(Can::not(problem.detail)),
+        })
+    }
+
+    /// Performs it as the user, if the object still has the `etag` of `if_match` (W21), and its dry run still has the
+    /// digest `expect` (W140).
+    pub(crate) async fn perform(
+        &self,
+        call: &Call,
+        if_match: Option<&str>,
+        expect: Option<&str>,
+    ) -> Answer<Done<Value>> {
+        if call.service.is_read_only {
             return Err(Problem::forbidden(READ_ONLY));
         }
         if let Some((field, _)) = self.operation.comment().filter(|(_, text)| text.chars().count() > MAX_COMMENT) {
@@ -194,6 +198,48 @@ impl Action {
             return Err(Problem::new(428, "precondition-required", detail));
         }
         let tag = if_match.map(str::trim).filter(|tag| *tag != "*").map(|tag| tag.trim_matches('"'));
+        let problem = match Box::pin(self.as_foreseen(call, tag, expect)).await {
+            Ok(done) => {
+                let (message, next) =
+                    (done.summary(self.operation.is_request()), Box::pin(self.next(call, &done)).await);
+                return Ok(Done { message, next, ..self.readable(call, done).await });
+            }
+            Err(problem) => problem,
+        };
+        let is_about_access = problem.status == 403 || problem.status == 404;
+        if is_about_access && !call.may(&self.operation.resource().right("list"), &self.project).await? {
+            return Err(Problem::not_found(self.subject()));
+        }
+        Err(problem)
+    }
+
+    fn subject(&self) -> String {
+        self.operation.resource().describe(&self.project, &self.name)
+    }
+
+    /// Writes, after a dry run if the request or the result needs one.
+    async fn as_foreseen(&self, call: &Call, tag: Option<&str>, expect: Option<&str>) -> Answer<Done<Value>> {
+        let (expect, is_foreseen) = (expect.filter(|_| !self.operation.only_stops()), self.operation.is_foreseen());
+        if expect.is_none() && !is_foreseen {
+            return self.write(call, tag).await;
+        }
+        // The dry run reads the cache, so a user without the rights must not learn its refusal.
+        let foreseen = match self.lacking(call).await? {
+            Some(because) => Err(Problem::forbidden(because)),
+            None => self.dry_run(call, Acting::rehearsing(call, &self.project)).await,
+        };
+        if let Some(expect) = expect
+            && foreseen.as_ref().map_err(Problem::clone)?.digest() != expect
+        {
+            let detail = "what this would do has changed since you read it: look at it again before you decide";
+            return Err(Problem::new(412, "changed", detail));
+        }
+        let done = self.write(call, tag).await?;
+        Ok(if is_foreseen { done.with(foreseen.map(|it| it.effects).map_err(|it| it.detail)) } else { done })
+    }
+
+    async fn write(&self, call: &Call, tag: Option<&str>) -> Answer<Done<Value>> {
+        let service = &call.service;
         let client = impersonating(service.store.client(), &call.user)?;
         let store =
             Acting::new(KubeStore::direct(client.clone()), service.store.clone(), self.operation.expected(self, tag));
@@ -206,17 +252,43 @@ impl Action {
         drop(sink);
         service.actions.spawn(tokio::time::timeout(POSTING, posting));
 
-        let problem = match outcome {
-            Ok(done) => return Ok(done),
-            Err(_) if store.has_changed() => Problem::changed(&subject),
-            Err(refusal) => Problem::of(&*refusal),
-        };
-        let is_about_access = problem.status == 403 || problem.status == 404;
-        if is_about_access && !call.may(&self.operation.resource().right("list"), &self.project).await? {
-            return Err(Problem::not_found(subject));
-        }
-        Err(problem)
+        outcome.map_err(
+            |refusal| if store.has_changed() { Problem::changed(self.subject()) } else { Problem::of(&*refusal) },
+        )
     }
+
+    /// Leaves out the states of the gates, which are below the effects, unless the user may read policies.
+    async fn readable(&self, call: &Call, mut done: Done<Value>) -> Done<Value> {
+        let has_gates = done.effects.iter().any(|effect| !effect.facts.is_empty());
+        if has_gates && !call.may_list::<StagePolicy>(&self.project).await.unwrap_or(false) {
+            done.effects.iter_mut().for_each(|effect| effect.facts.clear());
+        }
+        done
+    }
+
+    /// Returns the page on which this user can approve the promotion of `done`, if that still waits.
+    async fn next(&self, call: &Call, done: &Done<Value>) -> Option<String> {
+        let object = Some(&done.object).filter(|object| done.waits() && object["kind"] == "VectorPromotion")?;
+        let VectorPromotion { metadata, spec, .. } = VectorPromotion::deserialize(object).ok()?;
+        let (name, flow) = (metadata.name?, spec.vector_promotion_config_name);
+        let approval = Self::new(Operation::Approve(String::new()), &self.project, &name);
+        approval.can(call).await.ok().filter(|can| can.allowed)?;
+        let config =
+            call.service.store.get(&Key::<VectorPromotionConfig>::new(&*self.project, &*flow)).await.ok()??;
+        let (folder, page) = if config.has(&APP) { ("apps", &spec.target.name) } else { ("flows", &flow) };
+        Some(format!("/p/{}/{folder}/{}?dialog=approve&of={}", encode(&self.project), encode(page), encode(&name)))
+    }
+}
+
+/// Names the first of `rights` that the user lacks in `project`.
+async fn missing(call: &Call, project: &str, rights: Vec<Right>) -> Answer<Option<String>> {
+    for right in rights {
+        if !call.may(&right, project).await? {
+            let place = if project.is_empty() { String::new() } else { format!(" in {project}") };
+            return Ok(Some(format!("you lack the permission {right}{place}")));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns a client whose requests the cluster authorizes, admits and records as those of `user`.

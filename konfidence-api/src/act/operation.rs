@@ -187,13 +187,56 @@ impl Operation {
         rights
     }
 
-    /// Returns the further right that it needs in order to write `object`.
-    pub(super) fn rights_for(&self, object: &Value) -> Option<Right> {
-        if object["spec"]["asGatekeeper"] == true && matches!(self, Self::Stage(_, StageOperation::Override { .. })) {
-            return Some(Resource::of::<StagePolicy>().right("update"));
-        }
-        let is_ungated = object["kind"] == "VectorPromotion" && object["spec"]["requireApproval"] != true;
-        is_ungated.then(|| Resource::of::<VectorPromotion>().right("approve"))
+    /// Returns the further rights that it needs if its first write is `object`.
+    pub(super) fn rights_for(&self, object: &Value) -> Vec<Right> {
+        // A rollback does without the votes and overrides that its user may not make.
+        let is_optional =
+            matches!(self, Self::Stage(_, StageOperation::RollBack { .. })) && object["kind"] == "GateRecord";
+        if is_optional { Vec::new() } else { rights_to_write(object["kind"].as_str().unwrap_or_default(), object) }
+    }
+
+    /// Returns whether it only stops something. That must not fail because its effects have changed (W140).
+    pub(super) fn only_stops(&self) -> bool {
+        matches!(
+            self,
+            Self::Reject(_)
+                | Self::Stage(
+                    _,
+                    StageOperation::Freeze { .. } | StageOperation::Pause { .. } | StageOperation::Abort { .. }
+                )
+                | Self::FreezeEnvironment(Some(_))
+                | Self::SuspendFlow(true)
+                | Self::SuspendTemplate(true)
+                | Self::SuspendPlan(true)
+                | Self::SuspendRun(true)
+                | Self::Withdraw
+                | Self::Cancel
+        )
+    }
+
+    /// Returns whether its effects are those of the dry run just before it. Once it is written, the controllers may
+    /// have started what it lets go before that can be read.
+    pub(super) fn is_foreseen(&self) -> bool {
+        matches!(
+            self,
+            Self::Release
+                | Self::SuspendFlow(false)
+                | Self::Stage(
+                    _,
+                    StageOperation::Unfreeze { .. } | StageOperation::Continue { .. } | StageOperation::Retry { .. }
+                )
+        )
+    }
+
+    /// Returns whether it asks for a release, which others may still have to allow.
+    pub(super) fn is_request(&self) -> bool {
+        matches!(
+            self,
+            Self::Promote(..)
+                | Self::Retry
+                | Self::PromoteOrder(_)
+                | Self::Stage(_, StageOperation::RollBack { .. } | StageOperation::Retry { .. })
+        )
     }
 
     /// Returns whether its request needs `If-Match`. Stopping something must not fail because that has moved on.
@@ -249,5 +292,28 @@ impl Operation {
             Self::Stage(_, operation) => operation.comment(),
             _ => None,
         }
+    }
+}
+
+/// Returns the rights that the chart demands by the content of a write. `written` is a new object, or a patch of a status.
+pub(super) fn rights_to_write(kind: &str, written: &Value) -> Vec<Right> {
+    let (promotions, policies) = (Resource::of::<VectorPromotion>(), Resource::of::<StagePolicy>());
+    let (spec, status, approve) = (&written["spec"], &written["status"], promotions.right("approve"));
+    match kind {
+        "VectorPromotion" if spec.is_null() => {
+            let decide = if status["rejection"].is_null() { approve } else { promotions.right("reject") };
+            vec![decide, promotions.right("patch").on("status")]
+        }
+        "VectorPromotion" if spec["requireApproval"] != true => vec![approve],
+        "GateRecord" => {
+            let by_type = match spec["type"].as_str() {
+                Some("Report") => None,
+                Some("Override") => Some(policies.right("override")),
+                _ => Some(approve),
+            };
+            let as_gatekeeper = (spec["asGatekeeper"] == true).then(|| policies.right("update"));
+            by_type.into_iter().chain(as_gatekeeper).chain([Resource::of::<GateRecord>().right("create")]).collect()
+        }
+        _ => Vec::new(),
     }
 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use konfidence_kube::store::KubeStore;
+use konfidence_sdk::project::Rehearsal;
 use konfidence_sdk::store::{
     Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Version,
 };
@@ -12,9 +13,11 @@ use konfidence_sdk::{BoxFuture, async_trait, json};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
+use super::missing;
+use super::operation::rights_to_write;
 use crate::auth::Resource;
 use crate::lock::lock;
-use crate::read::tag;
+use crate::read::{Call, tag};
 
 /// Maximum time that an action waits for the cache to show its write, and the interval of looking.
 const CATCHING_UP: Duration = Duration::from_secs(1);
@@ -34,27 +37,62 @@ struct Shared {
     /// The cluster as the user; `None` in a prediction.
     user: Option<KubeStore>,
     cache: KubeStore,
+    rehearsing: Option<Rehearsing>,
     expected: Mutex<Vec<Expected>>,
     has_changed: AtomicBool,
     /// What a prediction would have written first.
     intended: Mutex<Option<Value>>,
 }
 
+/// The writes of a prediction that runs to its end, and the user who would make them.
+struct Rehearsing {
+    store: Rehearsal<Acting>,
+    call: Call,
+    project: String,
+}
+
+impl Rehearsing {
+    /// Refuses a write that admission would refuse. A rollback goes on without it, and then waits for someone else.
+    async fn admit(&self, object: ObjectRef, written: &Value) -> Result<(), StoreError> {
+        match missing(&self.call, &self.project, rights_to_write(&object.kind, written)).await {
+            Ok(None) => Ok(()),
+            Ok(Some(message)) => Err(StoreError::Forbidden { object, message }),
+            Err(problem) => {
+                Err(StoreError::Unavailable { object, message: problem.detail, outage: true, source: None })
+            }
+        }
+    }
+}
+
 impl Acting {
     pub(super) fn new(user: KubeStore, cache: KubeStore, expected: Vec<Expected>) -> Self {
-        Self::with(Some(user), cache, expected)
+        Self::with(Some(user), cache, None, expected)
     }
 
     /// Returns a store that reads from `cache` and fails every write.
     pub(super) fn dry(cache: KubeStore) -> Self {
-        Self::with(None, cache, Vec::new())
+        Self::with(None, cache, None, Vec::new())
     }
 
-    fn with(user: Option<KubeStore>, cache: KubeStore, expected: Vec<Expected>) -> Self {
+    /// Returns a store that reads from the cache, and keeps in memory each write that the user may make.
+    pub(super) fn rehearsing(call: &Call, project: &str) -> Self {
+        let cache = &call.service.store;
+        let store = Rehearsal::of(Arc::new(Self::dry(cache.clone())), call.now());
+        let rehearsing = Rehearsing { store, call: call.clone(), project: project.to_owned() };
+        Self::with(None, cache.clone(), Some(rehearsing), Vec::new())
+    }
+
+    fn with(
+        user: Option<KubeStore>,
+        cache: KubeStore,
+        rehearsing: Option<Rehearsing>,
+        expected: Vec<Expected>,
+    ) -> Self {
         let expected = Mutex::new(expected);
         Self(Arc::new(Shared {
             user,
             cache,
+            rehearsing,
             expected,
             has_changed: AtomicBool::new(false),
             intended: Mutex::default(),
@@ -69,6 +107,15 @@ impl Acting {
 
     pub(super) fn is_dry(&self) -> bool {
         self.0.user.is_none()
+    }
+
+    pub(super) fn is_rehearsal(&self) -> bool {
+        self.0.rehearsing.is_some()
+    }
+
+    /// Returns the store that shows the state after the operation. A prediction that stops at its first write has none.
+    pub(super) fn afterwards(&self) -> Option<Self> {
+        if self.is_dry() { self.is_rehearsal().then(|| self.clone()) } else { Some(Self::dry(self.0.cache.clone())) }
     }
 
     /// Returns whether a read found an object with another `etag` than expected.
@@ -135,6 +182,11 @@ async fn catch_up<'a>(
 #[async_trait]
 impl<K: Object> ObjectStore<K> for Acting {
     async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
+        if let Some(rehearsing) = &self.0.rehearsing {
+            // One dialog can afford to read a snapshot, against which a skip is checked.
+            let is_snapshot = K::kind(&()) == "ConfigMap";
+            return if is_snapshot { self.0.cache.get(key).await } else { rehearsing.store.get(key).await };
+        }
         // Snapshots are not cached, and operations do without them for a caller who may not read them.
         if self.is_dry() && K::kind(&()) == "ConfigMap" {
             return Err(StoreError::Forbidden { object: ObjectRef::named(key), message: "not in a prediction".into() });
@@ -152,6 +204,9 @@ impl<K: Object> ObjectStore<K> for Acting {
     }
 
     async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
+        if let Some(rehearsing) = &self.0.rehearsing {
+            return rehearsing.store.list(query).await;
+        }
         if self.skips::<K>() {
             return Ok(Listed::default());
         }
@@ -168,21 +223,35 @@ impl<K: Object> ObjectStore<K> for Acting {
     }
 
     async fn create(&self, object: &K) -> Result<Arc<K>, StoreError> {
+        if let Some(rehearsing) = &self.0.rehearsing {
+            rehearsing.admit(ObjectRef::of(object), &json!(object)).await?;
+            return rehearsing.store.create(object).await;
+        }
         let created = self.writer(ObjectRef::of(object), || json!(object))?.create(object).await?;
         Ok(self.cached(created).await)
     }
 
     async fn patch(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
+        if let Some(rehearsing) = &self.0.rehearsing {
+            return rehearsing.store.patch(key, patch).await;
+        }
         let patched = self.writer(ObjectRef::named(key), || patch.merge.clone())?.patch(key, patch).await?;
         Ok(self.cached(patched).await)
     }
 
     async fn patch_status(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
+        if let Some(rehearsing) = &self.0.rehearsing {
+            rehearsing.admit(ObjectRef::named(key), &patch.merge).await?;
+            return rehearsing.store.patch_status(key, patch).await;
+        }
         let patched = self.writer(ObjectRef::named(key), || patch.merge.clone())?.patch_status(key, patch).await?;
         Ok(self.cached(patched).await)
     }
 
     async fn delete(&self, key: &Key<K>, precondition: &Precondition) -> Result<(), StoreError> {
+        if let Some(rehearsing) = &self.0.rehearsing {
+            return rehearsing.store.delete(key, precondition).await;
+        }
         self.writer(ObjectRef::named(key), || Value::Null)?.delete(key, precondition).await
     }
 }

@@ -12,12 +12,13 @@ use super::{Response, accepts_gzip, as_gzip, gzip, respond};
 use crate::digest::digest;
 
 /// The modules of the script. The first imports the others.
-const MODULES: [(&str, &str); 6] = [
+const MODULES: [(&str, &str); 7] = [
     ("console.js", include_str!("../../assets/console.js")),
     ("dialogs.js", include_str!("../../assets/dialogs.js")),
     ("dom.js", include_str!("../../assets/dom.js")),
     ("forms.js", include_str!("../../assets/forms.js")),
     ("live.js", include_str!("../../assets/live.js")),
+    ("results.js", include_str!("../../assets/results.js")),
     ("times.js", include_str!("../../assets/times.js")),
 ];
 

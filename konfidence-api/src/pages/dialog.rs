@@ -2,13 +2,15 @@
 
 use std::fmt::Write;
 
+use konfidence_sdk::kernel::Fact;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
+use super::facts::plain;
 use super::icons::icon;
-use super::parts::{BLOCKED, DIALOG, Look, here};
+use super::parts::{BLOCKED, DIALOG, FAILED, Look, here};
 use super::text::sentence;
-use crate::act::{Action, Can};
+use crate::act::{Action, Can, Rehearsed};
 use crate::problem::Answer;
 use crate::read::Call;
 
@@ -16,11 +18,16 @@ pub(super) struct Dialog {
     title: String,
     lead: String,
     body: Markup,
+    /// What the dry run of its action has found.
+    effects: Vec<Fact>,
+    remarks: Vec<(Look, Markup)>,
+    fields: Markup,
+    /// Whether the effects follow the fields as the user edits them.
+    is_previewing: bool,
     submit: Option<Submit>,
     /// A button that leads to the opposite decision.
     alternative: Markup,
-    /// Why its action is not possible.
-    refusal: Option<String>,
+    can: Can,
 }
 
 struct Submit {
@@ -28,12 +35,10 @@ struct Submit {
     path: String,
     /// The `etag` of what the dialog shows. The script keeps the one that it was opened with.
     tag: Option<String>,
+    /// The digest of the effects that the dialog shows, which the script keeps likewise.
+    expect: Option<String>,
     /// The fields of the body that the user does not type.
     fixed: Value,
-    /// What is announced afterwards.
-    done: String,
-    /// The dialog of the step that is still needed then.
-    next: Option<String>,
     /// The folder of the page of the object that the action creates, or the page to go to.
     then: Option<String>,
 }
@@ -45,15 +50,19 @@ impl Dialog {
             title: title.into(),
             lead: lead.into(),
             body: html! {},
+            effects: Vec::new(),
+            remarks: Vec::new(),
+            fields: html! {},
+            is_previewing: false,
             submit: None,
             alternative: html! {},
-            refusal: None,
+            can: Can::yes(),
         }
     }
 
     /// Returns the dialog for a link whose object is gone.
     pub(super) fn gone(what: &str) -> Self {
-        Self { refusal: Some(format!("{what} does not exist any more")), ..Self::new("Nothing to decide", "") }
+        Self { can: Can::not(format!("{what} does not exist any more")), ..Self::new("Nothing to decide", "") }
     }
 
     pub(super) fn body(self, body: Markup) -> Self {
@@ -64,38 +73,35 @@ impl Dialog {
         Self { alternative, ..self }
     }
 
-    /// Returns whether its action is possible.
-    pub(super) fn can(&self) -> Can {
-        self.refusal.as_ref().map_or_else(Can::yes, Can::not)
+    /// Adds sentences that hold in every state, after the effects.
+    pub(super) fn noting(mut self, remarks: impl IntoIterator<Item = (Look, Markup)>) -> Self {
+        self.remarks.extend(remarks);
+        self
     }
 
-    /// Adds the button that sends `action` on the condition of `tag`, if the user can do that.
+    /// Adds the inputs, below the effects.
+    pub(super) fn asking(self, fields: Markup) -> Self {
+        Self { fields, ..self }
+    }
+
+    /// Makes the script send each edit as the parameter `with`. A refusal is then an effect, which the next edit may mend.
+    pub(super) fn previewing(self) -> Self {
+        Self { is_previewing: true, ..self }
+    }
+
+    /// Adds the effects of `action`, and the button that sends it on the condition of `tag`, if the user can do that.
     pub(super) async fn sending(self, call: &Call, label: &str, action: &Action, tag: Option<String>) -> Answer<Self> {
-        Ok(self.predicted(label, action, tag, action.can(call).await?))
+        Ok(self.rehearsed(label, action, tag, Box::pin(action.rehearse(call)).await?))
     }
 
-    pub(super) fn predicted(self, label: &str, action: &Action, tag: Option<String>, can: Can) -> Self {
-        let done = format!("Done: {}", self.title);
-        let submit = Submit {
-            label: label.to_owned(),
-            path: action.path(),
-            tag,
-            fixed: json!({}),
-            done,
-            next: None,
-            then: None,
-        };
-        Self { submit: Some(submit), refusal: can.because, ..self }
+    pub(super) fn rehearsed(self, label: &str, action: &Action, tag: Option<String>, rehearsed: Rehearsed) -> Self {
+        let Rehearsed { can, effects, expect, .. } = rehearsed;
+        let submit = Submit { label: label.to_owned(), path: action.path(), tag, expect, fixed: json!({}), then: None };
+        Self { submit: Some(submit), effects, can, ..self }
     }
 
     pub(super) fn fixed(mut self, fixed: Value) -> Self {
         self.submit = self.submit.map(|submit| Submit { fixed, ..submit });
-        self
-    }
-
-    /// Announces `done` afterwards, and offers the dialog at `next`.
-    pub(super) fn unfinished(mut self, done: String, next: String) -> Self {
-        self.submit = self.submit.map(|submit| Submit { done, next: Some(next), ..submit });
         self
     }
 
@@ -108,9 +114,18 @@ impl Dialog {
     pub(super) fn show(&self, call: &Call) -> Markup {
         let (back, submit) = (here(call, &[]), self.submit.as_ref());
         let subject = DIALOG.map(|name| call.parameter(name));
+        let because = self.can.because.as_ref();
+        let (objection, refusal) =
+            if self.is_previewing && !self.can.lacks_right { (because, None) } else { (None, because) };
+        let items = html! {
+            @if let Some(objection) = objection { (FAILED.item(&html! { "This would be refused. " (sentence(objection)) })) }
+            @for fact in &self.effects { (effect(fact)) }
+            @for (look, remark) in &self.remarks { (look.item(remark)) }
+        };
         html! {
             dialog open aria-labelledby="question" data-subject=(ascii(&json!(subject))) data-back=(back)
-                data-etag=[submit.and_then(|it| it.tag.as_ref())] {
+                data-etag=[submit.and_then(|it| it.tag.as_ref())]
+                data-expect=[submit.and_then(|it| it.expect.as_ref()).filter(|_| !self.is_previewing)] {
                 header {
                     div.row {
                         h2 #question { (self.title) }
@@ -119,14 +134,16 @@ impl Dialog {
                     p.dim { (self.lead) }
                 }
                 form #decision .stack tabindex="0" aria-label="Details" action=(call.path) data-post=[submit.map(|it| &it.path)]
-                    data-fixed=[submit.map(|it| ascii(&it.fixed))] data-done=[submit.map(|it| &it.done)]
-                    data-next=[submit.and_then(|it| it.next.as_ref())] data-then=[submit.and_then(|it| it.then.as_ref())] {
+                    data-fixed=[submit.map(|it| ascii(&it.fixed))] data-previews[self.is_previewing]
+                    data-then=[submit.and_then(|it| it.then.as_ref())] {
                     (self.body)
+                    @if !items.0.is_empty() { (happens(&items)) }
+                    (self.fields)
                 }
                 div.outdated.connection data-own {}
-                div #refusal .callout.blocked role="alert" hidden[self.refusal.is_none()] {
+                div #refusal .callout.blocked role="alert" hidden[refusal.is_none()] {
                     (BLOCKED.shape())
-                    div { @if let Some(refusal) = &self.refusal { (sentence(refusal)) } }
+                    div { @if let Some(refusal) = refusal { (sentence(refusal)) } }
                 }
                 footer.row.wrap {
                     @if submit.is_some() { span.dim.small { "Recorded as " (call.user.name) } }
@@ -135,7 +152,7 @@ impl Dialog {
                         (self.alternative)
                         @if let Some(submit) = submit {
                             // The script enables it: without the script, nothing could send the form.
-                            button.button.primary form="decision" disabled data-allowed[self.refusal.is_none()] { (submit.label) }
+                            button.button.primary form="decision" disabled data-allowed[refusal.is_none()] { (submit.label) }
                         }
                     }
                 }
@@ -155,9 +172,39 @@ fn ascii(value: &Value) -> String {
     })
 }
 
-/// Lists the consequences of an action.
+fn happens(items: &Markup) -> Markup {
+    html! { section data-key="effects" { h3 { "What happens" } ul.effects { (items) } } }
+}
+
+/// Lists the consequences of an action that are the same in every state.
 pub(super) fn effects(effects: impl IntoIterator<Item = (Look, Markup)>) -> Markup {
-    html! { section { h3 { "What happens" } ul.effects { @for (look, effect) in effects { (look.item(&effect)) } } } }
+    happens(&html! { @for (look, effect) in effects { (look.item(&effect)) } })
+}
+
+/// Lists the effects of a dry run.
+pub(super) fn outlook(effects: &[Fact]) -> Markup {
+    html! { @if !effects.is_empty() { ul.effects { @for fact in effects { (effect(fact)) } } } }
+}
+
+fn effect(fact: &Fact) -> Markup {
+    let id = fact.details.get("id").and_then(Value::as_str).unwrap_or_default();
+    html! { li.item data-effect={ (fact.topic) " " (id) } {
+        (Look::of(fact.state).shape())
+        div {
+            // A target begins with a name, which keeps its case.
+            @if fact.topic == "target" { b { (fact.text) "." } } @else { (sentence(&fact.text)) }
+            @for gate in &fact.facts { p.small { (plain(gate)) } }
+        }
+    } }
+}
+
+/// Offers this dialog for other values of the parameter `in`. Each option is a value and its label.
+pub(super) fn choices(call: &Call, options: &[(&str, String)], chosen: &str) -> Markup {
+    let with =
+        |value: &str| here(call, &DIALOG.map(|name| (name, if name == "in" { value } else { call.parameter(name) })));
+    html! { nav.choices aria-label="Choices" { @for (value, label) in options {
+        a href=(with(value)) data-opens aria-current=[(*value == chosen).then_some("true")] { (label) }
+    } } }
 }
 
 /// Asks for a comment or a reason, under the name that the request has for it.

@@ -164,9 +164,10 @@ impl<'a> Opener<'a> {
     }
 }
 
-/// Returns the URL of this page without its dialog, and with `changes`. An empty value removes a parameter.
+/// Returns the URL of this page without its dialog and its edits, and with `changes`. An empty value removes a parameter.
 pub(super) fn here(call: &Call, changes: &[(&str, &str)]) -> String {
-    let is_kept = |name: &str| !DIALOG.contains(&name) && changes.iter().all(|(changed, _)| *changed != name);
+    let is_kept =
+        |name: &str| !DIALOG.contains(&name) && name != "with" && changes.iter().all(|(changed, _)| *changed != name);
     let kept = call.parameters.iter().map(|(name, value)| (&**name, &**value)).filter(|(name, _)| is_kept(name));
     let pairs = kept.chain(changes.iter().copied()).filter(|(_, value)| !value.is_empty());
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();

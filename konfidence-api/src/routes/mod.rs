@@ -144,9 +144,10 @@ pub(crate) async fn answer(call: &Call, path: &str, head: &Parts, body: Incoming
             let body = read_body(body).await;
             let operation =
                 check_post(head, &call.user).and(route.check(&call)).and(body).and_then(|it| parse(&call, &it));
-            let if_match = header(&head.headers, "if-match").map(str::to_owned);
+            let conditions =
+                ["if-match", "konfidence-expect"].map(|name| header(&head.headers, name).map(str::to_owned));
             // A task of its own, so that it ends and is recorded also if the client goes away (W28).
-            let acting = call.service.actions.clone().spawn(act(call, route, operation, if_match));
+            let acting = call.service.actions.clone().spawn(act(call, route, operation, conditions));
             let done =
                 acting.await.map_err(|error| Problem::unavailable(format!("the action was cut off: {error}")))?;
             Ok(respond(200, JSON, json(&done?)))
@@ -159,7 +160,7 @@ async fn act(
     call: Call,
     route: &Route,
     operation: Answer<Operation>,
-    if_match: Option<String>,
+    [if_match, expect]: [Option<String>; 2],
 ) -> Answer<Done<serde_json::Value>> {
     let comment = operation
         .as_ref()
@@ -167,7 +168,11 @@ async fn act(
         .and_then(Operation::comment)
         .map(|(_, text)| text.chars().take(1024).collect::<String>());
     let done = match operation {
-        Ok(operation) => Action::new(operation, &call.project, &call.name).perform(&call, if_match.as_deref()).await,
+        Ok(operation) => {
+            Action::new(operation, &call.project, &call.name)
+                .perform(&call, if_match.as_deref(), expect.as_deref())
+                .await
+        }
         Err(problem) => Err(problem),
     };
     let outcome = match &done {

@@ -1,17 +1,16 @@
 //! The shapes that all routes share: lists, views and explanations (W10, W11).
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::store::Object;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub(super) use crate::act::Explanation;
 use crate::act::{Action, Can, Operation};
 use crate::problem::{Answer, Problem};
 use crate::read::{Call, tag};
@@ -112,30 +111,4 @@ pub(super) struct Comment {
     /// A note for the record, which every reader of the object sees.
     #[schemars(length(max = 1024))]
     pub(super) comment: Option<String>,
-}
-
-#[derive(Serialize)]
-pub(super) struct Explanation(pub(super) Fact);
-
-impl JsonSchema for Explanation {
-    fn schema_name() -> Cow<'static, str> {
-        "Fact".into()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let text = serde_json::json!({"type": "string"});
-        json_schema!({
-            "description": "One statement of an explanation, as `konfidence explain -o json` prints it.",
-            "type": "object",
-            "required": ["topic", "state", "text"],
-            "properties": {
-                "topic": text, "reason": text, "text": text,
-                "state": {"enum": ["Done", "Active", "Waiting", "Blocked", "Failed", "Note"]},
-                "object": {"type": "object", "additionalProperties": text},
-                "until": {"type": "string", "format": "date-time"},
-                "details": {"type": "object"},
-                "facts": {"type": "array", "items": generator.subschema_for::<Self>()},
-            },
-        })
-    }
 }

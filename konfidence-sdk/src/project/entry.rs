@@ -121,7 +121,7 @@ impl<'a> Entry<'a> {
     fn new(project: &'a str, store: Arc<dyn ReleaseStore>, ports: Ports, is_dry_run: bool) -> Self {
         if is_dry_run {
             let ports = Ports { events: Arc::new(NoEvents), ..ports };
-            return Self { project, store: Arc::new(Rehearsal::of(store)), ports };
+            return Self { project, store: Arc::new(Rehearsal::of(store, ports.clock.now())), ports };
         }
         Self { project, store, ports }
     }

@@ -76,6 +76,8 @@ pub use error::ProjectError;
 pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
 pub use place::Place;
 pub use recorded::Recorded;
+#[doc(hidden)]
+pub use rehearsal::Rehearsal;
 pub use releases::Endorsed;
 pub use request::Request;
 #[cfg(all(feature = "application", feature = "git"))]

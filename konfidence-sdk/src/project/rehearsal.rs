@@ -1,18 +1,22 @@
 //! The store of a dry run. It keeps each write to itself, and later reads of the same operation see that.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures::lock::Mutex;
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-use super::ReleaseStore;
 use crate::store::{Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError};
 
-pub(super) struct Rehearsal {
-    store: Arc<dyn ReleaseStore>,
+/// A store that reads from `S` and keeps all writes in memory, so that several calls can be one dry run.
+pub struct Rehearsal<S: ?Sized> {
+    store: Arc<S>,
+    now: Timestamp,
     /// By kind, namespace and name.
     written: Mutex<BTreeMap<[String; 3], Value>>,
 }
@@ -25,17 +29,21 @@ fn typed<K: Object>(json: &Value) -> Option<Arc<K>> {
     K::deserialize(json).ok().map(Arc::new)
 }
 
-impl Rehearsal {
-    pub(super) fn of(store: Arc<dyn ReleaseStore>) -> Self {
-        Self { store, written: Mutex::default() }
+impl<S: ?Sized> Rehearsal<S> {
+    /// Wraps `store`. Objects are created at the time `now`.
+    pub fn of(store: Arc<S>, now: Timestamp) -> Self {
+        Self { store, now, written: Mutex::default() }
+    }
+}
+
+impl<S: ?Sized> fmt::Debug for Rehearsal<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Rehearsal").finish_non_exhaustive()
     }
 }
 
 #[async_trait]
-impl<K: Object> ObjectStore<K> for Rehearsal
-where
-    dyn ReleaseStore: ObjectStore<K>,
-{
+impl<K: Object, S: ObjectStore<K> + ?Sized> ObjectStore<K> for Rehearsal<S> {
     async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
         self.get_live(key).await
     }
@@ -67,6 +75,8 @@ where
         let mut created = object.clone();
         created.meta_mut().uid = Some(format!("dry-run-{}", key.name()));
         created.meta_mut().generation = Some(1);
+        // An override counts from its creation.
+        created.meta_mut().creation_timestamp = Some(Time(self.now));
         self.written.lock().await.insert(place(&key), json!(created));
         Ok(created.into())
     }
