@@ -169,7 +169,7 @@ mod tests {
         (egg.is_degraded, egg.troubles) = (true, vec!["it is\nrotten".into()]);
         let drawn = "\
 Product till, no revision yet
-the Environments run after each other in a cycle: egg → hen → egg
+the stages run after each other in a cycle, so they render nothing: egg → hen → egg
 
 ───────────────── ─▶ ──────────────────
 ○ egg                ○ hen

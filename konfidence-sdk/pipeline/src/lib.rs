@@ -72,5 +72,5 @@ pub use settings::PipelineSettings;
 pub use store::PipelineStore;
 pub use views::{
     Column, Edge, Graph, GraphEnvironment, GraphStage, NextPreparation, OpenPromotion, Pipelines, UserStep, ViewStore,
-    Viewer,
+    Viewer, outlook,
 };

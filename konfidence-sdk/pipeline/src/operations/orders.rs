@@ -2,21 +2,28 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::kernel::{Seen, operate};
+use konfidence_sdk_core::kernel::{Reader, Seen, operate};
 use konfidence_sdk_core::store::{Key, ObjectStore, Patch};
 use konfidence_types::pipeline::{After, Mode, NameRef, Order, OrderSpec, Serving};
 
 use super::Refusal;
+use crate::orders::stages::flaw;
 
 fn set(spec: &mut OrderSpec, mode: Mode, after: &[After]) {
     let promotion = spec.promotion.get_or_insert_default();
     (promotion.mode, promotion.after) = (mode, after.to_vec());
 }
 
+/// Refuses an Order that its upstream stages would make invalid (K127).
+async fn ensure_valid<S: ObjectStore<Order> + ?Sized>(store: &S, order: &Order) -> Result<(), Refusal> {
+    let why = flaw(&Reader::cached(store).live(), &Arc::new(order.clone())).await?;
+    why.map_or(Ok(()), |why| Err(Refusal::InvalidPipeline { order: Key::of(order), why }))
+}
+
 /// Creates the Order of a `product` in an `environment`, which follows the stages `after`.
 ///
 /// # Errors
-/// [`Refusal::Store`] if it exists or is invalid.
+/// [`Refusal::InvalidPipeline`], and [`Refusal::Store`] if it exists or is invalid.
 pub async fn create_order<S: ObjectStore<Order> + ?Sized>(
     store: &S,
     key: &Key<Order>,
@@ -29,6 +36,7 @@ pub async fn create_order<S: ObjectStore<Order> + ?Sized>(
     order.metadata.namespace = Some(key.namespace().into());
     (order.spec.product_ref, order.spec.environment_ref) = (NameRef::new(product), NameRef::new(environment));
     set(&mut order.spec, mode, after);
+    ensure_valid(store, &order).await?;
     Ok(store.create(&order).await?)
 }
 
@@ -36,7 +44,7 @@ pub async fn create_order<S: ObjectStore<Order> + ?Sized>(
 /// Returns the Order, and whether it had to be written.
 ///
 /// # Errors
-/// [`Refusal::OrderNotFound`] and [`Refusal::Changed`].
+/// [`Refusal::OrderNotFound`], [`Refusal::Changed`] and [`Refusal::InvalidPipeline`].
 pub async fn edit_order<S: ObjectStore<Order> + ObjectStore<Serving> + ?Sized>(
     store: &S,
     key: &Key<Order>,
@@ -53,7 +61,12 @@ pub async fn edit_order<S: ObjectStore<Order> + ObjectStore<Serving> + ?Sized>(
         if order.mode() == mode && order.after() == after {
             return Ok(Ok((order, false)));
         }
-        let patch = Patch::edit(&*order, |order| set(&mut order.spec, mode, after));
+        let mut edited = Order::clone(&order);
+        set(&mut edited.spec, mode, after);
+        if order.after() != after {
+            ensure_valid(store, &edited).await?;
+        }
+        let patch = Patch::edit(&*order, |order| *order = edited);
         Ok(store.patch(key, &patch).await.map(|order| (order, true)))
     })
     .await

@@ -48,6 +48,14 @@ pub enum Refusal {
         /// Key of the Order.
         order: Key<Order>,
     },
+    /// The upstream stages would form a cycle, or one is of another Product.
+    #[error("Order {order} would be invalid, because {why}")]
+    InvalidPipeline {
+        /// Key of the Order.
+        order: Key<Order>,
+        /// What is wrong, and the remedy.
+        why: String,
+    },
     /// There is no request to withdraw.
     #[error("Order {order} has no queued promotion: to undo a deployment, promote an earlier Preparation")]
     NothingQueued {

@@ -11,7 +11,7 @@ mod affected;
 mod order;
 mod product;
 mod signature;
-mod stages;
+pub(crate) mod stages;
 #[cfg(test)]
 pub(crate) mod tests;
 

@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use konfidence_sdk_core::kernel::Seen;
-use konfidence_sdk_core::store::{Key, StoreError};
+use konfidence_sdk_core::kernel::{Reader, Seen};
+use konfidence_sdk_core::store::{Key, ObjectStore, StoreError};
 use konfidence_types::pipeline::Order;
 use kube::core::ResourceExt;
 
-use crate::access::Read;
-
 /// Follows `after` from `order`, and returns why the Order is invalid if it is.
-pub(super) async fn flaw(read: &Read<'_>, order: &Arc<Order>) -> Result<Option<String>, StoreError> {
+pub(crate) async fn flaw<S: ObjectStore<Order> + ?Sized>(
+    read: &Reader<'_, S>,
+    order: &Arc<Order>,
+) -> Result<Option<String>, StoreError> {
     let (namespace, name) = (order.namespace().unwrap_or_default(), order.name_any());
     // Each stage that was reached, with the one that runs after it on the shortest path.
     let (mut followers, mut pending) = (BTreeMap::<String, String>::new(), VecDeque::from([order.clone()]));

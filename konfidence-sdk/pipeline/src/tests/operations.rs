@@ -2,14 +2,17 @@
 
 use futures::executor::block_on;
 use konfidence_sdk_core::kernel::Classified;
+use konfidence_sdk_core::policy::freeze_environment;
 use konfidence_sdk_core::registry::{Access, FakeCryptography, Location, Outage, RegistryError, Repository};
 use konfidence_types::pipeline::Decision::{Approve, Reject};
-use konfidence_types::pipeline::{Kitchen, Serving};
+use konfidence_types::pipeline::{After, Kitchen, Mode, Serving};
 use kube::core::ResourceExt;
 
 use super::approvals::voting;
 use super::world::{World, after, key, manual};
-use crate::{History, Refusal, User, Verifier, history, kitchen_keys, promote, vote, withdraw};
+use crate::{
+    History, Refusal, User, Verifier, create_order, edit_order, history, kitchen_keys, outlook, promote, vote, withdraw,
+};
 
 fn code<T>(result: Result<T, Refusal>) -> &'static str {
     result.err().map_or("", |refusal| refusal.code())
@@ -52,6 +55,89 @@ fn k92_a_vote_is_refused_where_it_could_not_count() {
     assert_eq!(codes, ["", "AlreadyVoted", "", "AlreadyVoted", ""]);
     world.healthy("dev");
     assert_eq!(code(world.vote("prod", "bob", Reject)), "VotesSealed");
+}
+
+/// Returns the outlook of a Preparation of `prod` without its target.
+fn ahead(world: &World, preparation: Option<&str>) -> Vec<String> {
+    let facts = block_on(outlook(&world.store, &key("prod"), preparation, world.now())).unwrap();
+    facts.iter().skip(1).map(|fact| format!("{}: {}", fact.topic, fact.text)).collect()
+}
+
+#[test]
+fn k126_the_outlook_counts_a_new_vote_and_does_not_wait_for_the_seal() {
+    let mut world = voting(1);
+    world.stage("prod", serde_json::json!({"mode": "Manual"}));
+    let (name, ada) = (world.name("prod", 1), User::new("ada", ["head-bakers"]));
+    let (votes, request) = ("wait: it waits for 1 approval from head-bakers", "wait: it waits to be promoted");
+    assert_eq!(ahead(&world, Some(&name)), ["wait: it waits for the stages before it", votes, request]);
+    assert_eq!(ahead(&world, None), [""; 0]);
+    world.healthy("dev");
+    world.vote("prod", "ada", Reject).unwrap();
+    assert_eq!(ahead(&world, Some(&name)), ["wait: it waits for the changes requested by ada", request]);
+
+    // No controller sees these two writes before the outlook does.
+    block_on(vote(&world.store, &key(&name), &ada, Approve, "", world.now(), &|_| true)).unwrap();
+    assert_eq!(ahead(&world, Some(&name)), [request]);
+    block_on(promote(&world.store, &key("prod"), None, &ada, world.now(), &|_| true)).unwrap();
+    assert_eq!(ahead(&world, None), ["start: it is deployed at once"]);
+    world.settle();
+    assert_eq!(world.deployed("prod"), Some(1));
+    assert_eq!(ahead(&world, Some(&name)), ["start: it is deployed"]);
+}
+
+#[test]
+fn k126_the_last_vote_on_a_queued_preparation_starts_it() {
+    let mut world = voting(1);
+    world.healthy("dev");
+    let ada = User::new("ada", ["head-bakers"]);
+    block_on(vote(&world.store, &key(&world.name("prod", 1)), &ada, Approve, "", world.now(), &|_| true)).unwrap();
+    assert_eq!(ahead(&world, None), ["start: it is deployed at once"]);
+    world.settle();
+    assert_eq!(world.deployed("prod"), Some(1));
+}
+
+#[test]
+fn k126_the_outlook_names_a_freeze_and_the_soak_that_a_queued_preparation_keeps() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.stage("prod", manual(after(&[("dev", 60)])));
+    world.promote("prod", 1);
+    assert!(ahead(&world, None).iter().all(|line| !line.starts_with("warning")));
+    for (soak, said) in [(10, "keeps a soak of 60s in dev"), (90, "before its Order asked for a soak of 90s in dev")] {
+        block_on(edit_order(&world.store, &key("prod"), Mode::Manual, &[After::new("dev", soak)], &|_, _| true))
+            .unwrap();
+        let warning = ahead(&world, None).pop().unwrap();
+        assert!(warning.starts_with("warning: ") && warning.contains(said), "{warning}");
+    }
+
+    let freeze = |by| {
+        let environment = key("prod");
+        block_on(freeze_environment(&world.store, &environment, Some((by, "stocktaking", None)), world.now()))
+            .unwrap()
+            .1
+    };
+    assert_eq!([freeze("ada"), freeze("ada")], [None, None]);
+    assert!(freeze("bob").unwrap().ends_with("so an unfreeze ends both: stocktaking (by ada)"));
+    assert_eq!(ahead(&world, None)[1], "wait: it waits for a window or the end of a freeze");
+}
+
+#[test]
+fn k127_an_order_that_would_close_a_cycle_is_refused() {
+    let mut world = World::with_soak(0);
+    world.stage("edge", after(&[("prod", 0), ("new", 0)]));
+    let before = world.store.engine().revision();
+    let edit = |stage: &str| {
+        block_on(edit_order(&world.store, &key("dev"), Mode::Manual, &[After::new(stage, 0)], &|_, _| true))
+    };
+    let refusal = edit("edge").unwrap_err().to_string();
+    assert!(refusal.contains("dev after edge after prod after dev: remove one"), "{refusal}");
+    assert_eq!(code(edit("dev")), "InvalidPipeline");
+    let create = |product, stage: &str| {
+        block_on(create_order(&world.store, &key("new"), product, "dev", Mode::Manual, &[After::new(stage, 0)]))
+    };
+    assert_eq!([code(create("till", "edge")), code(create("oven", "dev"))], ["InvalidPipeline"; 2]);
+    assert_eq!(world.store.engine().revision(), before);
+    assert_eq!(code(create("till", "dev")), "");
 }
 
 fn verified(world: &World) -> Result<History, Refusal> {

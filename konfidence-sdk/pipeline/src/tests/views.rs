@@ -40,7 +40,7 @@ fn k10_environments_in_a_cycle_leave_the_stages_alone() {
     world.stage_in("second", "prod", after(&[("first", 0)]));
     world.stage_in("third", "int", after(&[("second", 0), ("first", 0)]));
     let graph = world.pipelines().graph("till").unwrap();
-    assert!(graph.cycle.as_ref().unwrap().ends_with("int → prod → int"));
+    assert!(graph.cycle.as_ref().unwrap().ends_with("does not affect deployment: int → prod → int"));
     assert_eq!(graph.columns.iter().map(|column| &column.title).collect::<Vec<_>>(), [""; 3]);
     assert_eq!(edges(&graph), ["first>second", "first>third", "second>third"]);
     world.healthy("first");
@@ -49,6 +49,26 @@ fn k10_environments_in_a_cycle_leave_the_stages_alone() {
     // Orders in a cycle are invalid, and are still shown.
     world.stage_in("first", "int", after(&[("third", 0)]));
     assert_eq!(stages(&world.pipelines().graphs()[0]).count(), 3);
+    assert!(world.pipelines().graphs()[0].cycle.as_ref().unwrap().contains("so they render nothing: first → "));
+}
+
+#[test]
+fn k128_a_revision_that_was_rolled_back_is_offered_with_a_warning() {
+    let mut world = World::new();
+    world.stage("dev", manual(after(&[])));
+    let warning = |world: &World| world.pipelines().open_promotions(&Viewer::default()).remove(0).warning;
+    world.promote("dev", 1);
+    world.healthy("dev");
+    world.change();
+    assert_eq!(warning(&world), None);
+    world.promote("dev", 2);
+    world.healthy("dev");
+    world.promote("dev", 1);
+    assert_eq!(warning(&world).unwrap(), "it was rolled back here");
+    world.stage("dev", manual(after(&[("qa", 0)])));
+    assert_eq!(warning(&world).unwrap(), "its revision was rolled back here");
+    world.change();
+    assert_eq!(warning(&world), None);
 }
 
 #[test]

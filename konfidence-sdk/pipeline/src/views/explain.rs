@@ -74,9 +74,9 @@ impl Pipelines {
             checks.map(|it| Fact::new("verification", FactState::Active, format!("verification: {}", it.message))),
         );
         facts.push(self.queue(&stage, preparation));
-        let outdated =
-            preparation.and_then(|it| Some(format!("outdated: {} {}", it.name_any(), lacking(&stage.order, it)?)));
-        facts.extend(outdated.map(|text| Fact::new("outdated", FactState::Note, text)));
+        let older =
+            preparation.and_then(|it| Some(format!("outdated: {} {}", it.name_any(), outdated(&stage.order, it)?)));
+        facts.extend(older.map(|text| Fact::new("outdated", FactState::Note, text)));
         facts.extend(preparation.map(|preparation| self.gates(&stage, preparation, now)).unwrap_or_default());
         let by_urgency = [FactState::Failed, FactState::Blocked, FactState::Waiting, FactState::Active];
         let worst = by_urgency.into_iter().find(|it| facts.iter().any(|fact| fact.state == *it));
@@ -216,6 +216,15 @@ impl Pipelines {
         facts.extend(starved.map(|it| Fact::new("starved", FactState::Blocked, format!("starved: {}", it.message))));
         facts
     }
+}
+
+/// Says how the gates of a Preparation differ from those that its Order has now, as the end of a sentence (K35).
+fn outdated(order: &Order, preparation: &Preparation) -> Option<String> {
+    let (now, then) = (order.gates().after, &preparation.spec.promotion.after);
+    let kept = then.iter().filter(|it| !now.contains(it));
+    let kept: Vec<_> = kept.map(|it| format!("a soak of {}s in {}", it.soak_seconds, it.order)).collect();
+    lacking(order, preparation)
+        .or_else(|| (!kept.is_empty()).then(|| format!("keeps {}, as it was rendered", kept.join(" and "))))
 }
 
 /// Describes a gate. If only the registry can tell, `stored` is what it last told the Serving.

@@ -27,7 +27,7 @@ pub struct Graph {
     pub columns: Vec<Column>,
     /// The edges between stages of different Environments; all edges if there is a `cycle`.
     pub edges: Vec<Edge>,
-    /// A text that names a cycle of Environments. Each column then has one group of stages, without a name or a title.
+    /// A text that names a cycle of stages, or else one of Environments. Each column then has one group of stages, without a name or a title.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cycle: Option<String>,
 }
@@ -157,7 +157,12 @@ impl Pipelines {
         }
         let (columns, cycle) = depths(&between);
         let waves = depths(&within).0;
-        let stage_columns = depths(&all).0;
+        let (stage_columns, stage_cycle) = depths(&all);
+        let text = |what: &str, cycle: Vec<&str>| format!("{what}: {}", cycle.join(" → "));
+        let harmless = "the Environments run after each other in a cycle, which does not affect deployment";
+        let cycle = stage_cycle
+            .map(|it| text("the stages run after each other in a cycle, so they render nothing", it))
+            .or_else(|| cycle.map(|it| text(harmless, it)));
 
         let mut placed: BTreeMap<u32, BTreeMap<&str, Vec<GraphStage>>> = BTreeMap::new();
         for (name, order) in &orders {
@@ -174,7 +179,6 @@ impl Pipelines {
         }
         edges.retain(|edge| cycle.is_some() || environment_of(&edge.from) != environment_of(&edge.to));
         edges.sort();
-        let cycle = cycle.map(|it| format!("the Environments run after each other in a cycle: {}", it.join(" → ")));
         Some(Graph {
             product: product.to_owned(),
             revision,

@@ -6,6 +6,7 @@
 mod explain;
 mod graph;
 mod open;
+mod outlook;
 
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use konfidence_types::pipeline::{Approval, Conditions, Environment, Order, Prepa
 
 pub use self::graph::{Column, Edge, Graph, GraphEnvironment, GraphStage, NextPreparation};
 pub use self::open::{OpenPromotion, UserStep, Viewer};
+pub use self::outlook::outlook;
 use super::gates::Stage;
 use super::gates::candidate::{candidate, is_own, newest};
 use konfidence_sdk_core::kernel::{Reader, domain_store};

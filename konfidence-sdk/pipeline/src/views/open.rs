@@ -1,7 +1,8 @@
 //! The open promotions: those that need a person (K115).
 
 use jiff::Timestamp;
-use konfidence_types::pipeline::{ApprovedReason, Decision, EndReason, Mode, Preparation};
+use konfidence_types::pipeline::{ApprovedReason, Decision, EndReason, HistoryEntry, Mode, Preparation};
+use konfidence_types::policy::Outcome;
 use kube::core::ResourceExt;
 use serde::Serialize;
 
@@ -63,6 +64,9 @@ pub struct OpenPromotion {
     pub since: Timestamp,
     /// What it needs, such as `2 approvals from head-bakers, then promote`.
     pub waits_for: String,
+    /// What has gone wrong with it in this stage before, such as `it was rolled back here`. `waits_for` ends with it too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     /// Whether it needs no further vote, and only has to be promoted.
     pub is_approved: bool,
     /// What the viewer can do about it.
@@ -100,9 +104,9 @@ impl Pipelines {
             }
             (false, _) => votes.message.clone(),
         };
-        let latest = stage.history().iter().find(|entry| entry.preparation_name == preparation.name_any());
-        if latest.is_some_and(|entry| entry.ended(EndReason::Degraded)) {
-            waits_for.push_str(" (it was degraded here)");
+        let warning = setback(stage.history(), preparation);
+        if let Some(warning) = &warning {
+            waits_for = format!("{waits_for} ({warning})");
         }
         let review = (!votes.is_open() && viewer.can_review(preparation)).then_some(UserStep::Review);
         Some(OpenPromotion {
@@ -116,7 +120,26 @@ impl Pipelines {
             version: preparation.version().map(str::to_owned),
             since: preparation.creation_timestamp().map_or(Timestamp::UNIX_EPOCH, |time| time.0),
             waits_for,
+            warning,
             step: review.or((needs_request && viewer.may_promote).then_some(UserStep::Promote)),
         })
     }
+}
+
+/// Says how the last deployment of a Preparation, or else of its revision, has gone wrong in the stage (K128).
+pub(super) fn setback(history: &[HistoryEntry], preparation: &Preparation) -> Option<String> {
+    let own = history.iter().position(|entry| entry.preparation_name == preparation.name_any());
+    let of_revision = || history.iter().position(|entry| entry.product_revision == preparation.spec.product_revision);
+    let (later, rest) = history.split_at(own.or_else(of_revision)?);
+    let entry = rest.first()?;
+    let what = if entry.ended(EndReason::Degraded) {
+        "was degraded"
+    } else if entry.verification.as_ref().is_some_and(|checks| checks.outcome == Outcome::Failed) {
+        "has failed its checks"
+    } else if later.iter().any(|it| it.sequence < entry.sequence) {
+        "was rolled back"
+    } else {
+        return None;
+    };
+    Some(format!("{} {what} here", if own.is_some() { "it" } else { "its revision" }))
 }
