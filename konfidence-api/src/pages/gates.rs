@@ -17,13 +17,14 @@ use crate::read::{Call, named};
 pub(super) const QUEUE: Look = Look { tone: "active", icon: "waiting" };
 
 /// The gates in their order: the topic of each one's fact, and its name.
-const GATES: [(&str, &str); 7] = [
-    ("outdated", "Missing gates"),
+const GATES: [(&str, &str); 8] = [
+    ("outdated", "Older gates"),
     ("upstream", "Upstream"),
     ("checks", "Checks"),
     ("approvals", "Approvals"),
     ("evidence", "Evidence"),
     ("backend", "Backend"),
+    ("window", "Window"),
     ("starved", "Starved"),
 ];
 
@@ -76,7 +77,7 @@ pub(super) fn look_of(next: &NextPreparation) -> Look {
 /// Shows a line for each gate, and one for each upstream stage with the end of its soak.
 pub(super) fn gates(explanation: &Fact, now: Timestamp) -> Markup {
     html! { ol.items { @for (topic, name) in GATES { @for gate in explanation.about(topic) {
-        li.gate data-key=(topic) {
+        li.gate {
             (Look::of(gate.state).shape())
             b { (name) }
             div {

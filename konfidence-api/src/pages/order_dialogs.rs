@@ -1,16 +1,15 @@
 //! The dialogs of pipelines, which each of their pages can open: the Order form, promoting, withdrawing and voting.
 
-use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::types::pipeline::{Decision, Mode, Order, Preparation, Serving};
 use konfidence_sdk::{ResourceExt, json};
 use konfidence_sdk_pipeline::Pipelines;
 use maud::{Markup, html};
 
-use super::dialog::{Dialog, effects, note};
-use super::gates::{QUEUE, gates, marks, queued};
-use super::parts::{BLOCKED, NEXT, NOTE, SKIPPED, here, link};
+use super::dialog::{Dialog, note};
+use super::gates::{gates, marks};
+use super::parts::{NOTE, here, link};
 use super::text::{reference, short};
-use crate::act::{Action, Operation};
+use crate::act::{Action, Edit, Operation, Stage};
 use crate::problem::Answer;
 use crate::read::{Call, named, order_tag, tag};
 
@@ -57,7 +56,7 @@ async fn create(call: &Call, all: &Pipelines, product: &str) -> Answer<Dialog> {
                 @else { "It cannot be changed later." }
             }
         }
-        (stage_fields(all, product, None))
+        (stage_fields(all, product, None, &Stage { mode: Mode::Manual, after: Vec::new() }))
     };
     let dialog = Dialog::new(format!("New Order of {product}"), "An Order is one stage of the pipeline.").body(body);
     let dialog =
@@ -66,27 +65,29 @@ async fn create(call: &Call, all: &Pipelines, product: &str) -> Answer<Dialog> {
 }
 
 async fn edit(call: &Call, all: &Pipelines, order: &Order) -> Answer<Dialog> {
+    let stored = || Stage { mode: order.mode(), after: order.after().to_vec() };
+    let stage = serde_json::from_str::<Edit>(call.parameter("with")).map_or_else(|_| stored(), Stage::from);
     let body = html! {
         div data-key="environment" {
             label for="environment" { "Environment" }
             select #environment disabled { option { (order.spec.environment_ref.name) } }
             p.hint { "It is fixed. For another Environment, create another Order." }
         }
-        (stage_fields(all, &order.spec.product_ref.name, Some(order)))
+        (stage_fields(all, &order.spec.product_ref.name, Some(order), &stage))
     };
     let dialog = Dialog::new(format!("Edit {}", order.name_any()), "No other field of the Order changes.").body(body);
-    let action = Action::new(Operation::edit_of(order), &call.project, &order.name_any());
-    dialog.sending(call, "Save", &action, Some(order_tag(order, serving(all, order)))).await
+    let action = Action::new(Operation::EditOrder(stage), &call.project, &order.name_any());
+    Ok(dialog.sending(call, "Save", &action, Some(order_tag(order, serving(all, order)))).await?.previewing())
 }
 
-/// Shows "Runs after" and the mode, with the values of `order` if it exists (W123).
-fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>) -> Markup {
+/// Shows "Runs after" and the mode, with the values of `stage` (W123).
+fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>, stage: &Stage) -> Markup {
     let (chosen, own) = (order.map_or(&[][..], Order::after), order.map(ResourceExt::name_any));
     // Those that it runs after come first and in their order, also if they are gone: saving must not drop one unseen.
-    let mut offered: Vec<_> = chosen.iter().map(|after| (after.order.clone(), Some(after.soak_seconds))).collect();
+    let mut offered: Vec<_> = chosen.iter().map(|after| after.order.clone()).collect();
     let others = all.orders.iter().filter(|other| other.spec.product_ref.name == product).map(|other| other.name_any());
     let others = others.filter(|name| Some(name) != own.as_ref() && chosen.iter().all(|after| after.order != *name));
-    offered.extend(others.map(|name| (name, None)));
+    offered.extend(others);
     let modes = [
         (Mode::Manual, "Manual", "deploys what a user promotes"),
         (Mode::Automatic, "Automatic", "deploys its newest Preparation"),
@@ -95,7 +96,8 @@ fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>) -> Markup
         fieldset data-key="after" {
             legend { "Runs after " span.dim { "with a soak in seconds" } }
             @if offered.is_empty() { p.dim { "The Product has no other Order, so this is its first stage." } }
-            @for (name, soak) in &offered { div.row.upstream-choice data-key=(name) {
+            @for name in &offered { div.row.upstream-choice data-key=(name) {
+                @let soak = stage.after.iter().find(|after| after.order == *name).map(|after| after.soak_seconds);
                 label.row.choice.grow {
                     input type="checkbox" name="after.order" value=(name) checked[soak.is_some()];
                     span { (name) " " span.dim { (named(&all.orders, name).map_or("not found", |it| &it.spec.environment_ref.name)) } }
@@ -108,7 +110,7 @@ fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>) -> Markup
             legend { "Mode" }
             @for (mode, word, meaning) in modes {
                 label.row.choice {
-                    input type="radio" name="mode" value=(word) checked[order.map_or(Mode::Manual, Order::mode) == mode];
+                    input type="radio" name="mode" value=(word) checked[stage.mode == mode];
                     span { (word) " " span.dim { (meaning) } }
                 }
             }
@@ -117,10 +119,10 @@ fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>) -> Markup
 }
 
 /// Shows which Preparation is meant, what it replaces, and its gates.
-fn subject(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparation) -> (Markup, Option<Fact>) {
+fn subject(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparation) -> Markup {
     let (marks, spec) = (marks(all, &order.spec.product_ref.name), &preparation.spec);
     let explanation = all.explain(&order.name_any(), Some(&preparation.name_any()), call.now()).ok();
-    let shown = html! {
+    html! {
         section {
             h3 { "Preparation" }
             (reference(&format!("{}@{}", spec.artifact.oci_ref.split('@').next().unwrap_or_default(), spec.artifact.digest)))
@@ -139,42 +141,23 @@ fn subject(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparatio
         }
         @let deployed = serving(all, order).and_then(Serving::deployed).map_or("", |entry| &entry.oci_ref);
         (super::differences::manifests(call.service.registries.manifests(call, deployed, &spec.artifact.oci_ref)))
-    };
-    (shown, explanation)
+    }
 }
 
 async fn promote(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparation) -> Answer<Dialog> {
-    let ((shown, explanation), name) = (subject(call, all, order, preparation), preparation.name_any());
-    let gates =
-        explanation.iter().flat_map(|it| &it.facts).filter(|it| !matches!(it.topic, "order" | "deployed" | "queue"));
-    let is_held = gates.into_iter().any(|gate| matches!(gate.state, FactState::Waiting | FactState::Blocked));
-    let start = if is_held {
-        (
-            QUEUE,
-            html! { "It is " b { "queued" } ", and deployed as soon as its gates are open. You can withdraw it until then." },
-        )
-    } else {
-        (NEXT, html! { "It is " b { "deployed at once" } ", if its records verify." })
-    };
-    let replaced = serving(all, order).and_then(queued).filter(|(other, _)| *other != name);
-    let replaced = replaced.map(|(other, _)| (SKIPPED, html! { "It " b { "replaces " (other) } " in the queue." }));
+    let (name, seen) = (preparation.name_any(), order_tag(order, serving(all, order)));
+    let action = Action::new(Operation::PromoteOrder(Some(name.clone())), &call.project, &order.name_any());
+    let rehearsed = Box::pin(action.rehearse(call)).await?;
+    let label = if rehearsed.effects.iter().any(|it| it.topic == "wait") { "Queue the promotion" } else { "Promote" };
     let title = format!("Promote to {}", order.name_any());
     let dialog = Dialog::new(title, format!("It deploys to the Environment {}.", order.spec.environment_ref.name));
-    let dialog = dialog.body(html! { (shown) (effects([start].into_iter().chain(replaced))) });
-    let action = Action::new(Operation::PromoteOrder(Some(name.clone())), &call.project, &order.name_any());
-    let (label, seen) =
-        (if is_held { "Queue the promotion" } else { "Promote" }, order_tag(order, serving(all, order)));
-    Ok(dialog.sending(call, label, &action, Some(seen)).await?.fixed(json!({"preparation": name})))
+    let dialog = dialog.body(subject(call, all, order, preparation));
+    Ok(dialog.rehearsed(label, &action, Some(seen), rehearsed).fixed(json!({"preparation": name})))
 }
 
 async fn withdraw(call: &Call, all: &Pipelines, order: &Order) -> Answer<Dialog> {
-    let requested =
-        serving(all, order).and_then(|serving| serving.spec.preparation_name.as_deref()).unwrap_or("Nothing");
-    let body = effects([
-        (SKIPPED, html! { b { (requested) } " is no longer queued. Its votes stay, and you can promote it again." }),
-        (NOTE, html! { "What is deployed stays deployed." }),
-    ]);
-    let dialog = Dialog::new(format!("Withdraw the promotion to {}", order.name_any()), "").body(body);
+    let stays = html! { "Its votes stay, and you can promote it again. What is deployed stays deployed." };
+    let dialog = Dialog::new(format!("Withdraw the promotion to {}", order.name_any()), "").noting([(NOTE, stays)]);
     let action = Action::new(Operation::Withdraw, &call.project, &order.name_any());
     dialog.sending(call, "Withdraw", &action, Some(order_tag(order, serving(all, order)))).await
 }
@@ -186,31 +169,20 @@ async fn vote(
     preparation: &Preparation,
     decision: Decision,
 ) -> Answer<Dialog> {
-    let name = preparation.name_any();
-    let is_queued = serving(all, order).and_then(queued).is_some_and(|(queued, _)| queued == name);
-    let (label, other, effect) = if decision == Decision::Approve {
-        let then = if is_queued {
-            "It is queued, so it deploys once its gates are open."
-        } else {
-            "It still has to be promoted."
-        };
-        (
-            "Approve",
-            ("reject", "Request changes instead"),
-            (NEXT, html! { "Your " b { "approval is counted" } ". " (then) }),
-        )
+    let (name, is_approval) = (preparation.name_any(), decision == Decision::Approve);
+    let (label, other) = if is_approval {
+        ("Approve", ("reject", "Request changes instead"))
     } else {
-        let effect = html! { "It " b { "is not deployed" } " until you approve it, whatever the others vote." };
-        ("Request changes", ("approve", "Approve instead"), (BLOCKED, effect))
+        ("Request changes", ("approve", "Approve instead"))
     };
-    let body = html! {
-        (subject(call, all, order, preparation).0)
-        (effects([effect]))
+    let veto = (NOTE, html! { "It " b { "is not deployed" } " until you approve it, whatever the others vote." });
+    let fields = html! {
         (note("comment", "Comment", false))
         p { a.text href=(here(call, &[("dialog", other.0), ("of", &name)])) data-opens { (other.1) } }
     };
-    let dialog =
-        Dialog::new(format!("{label} for {}", order.name_any()), "The vote covers exactly this artifact.").body(body);
+    let dialog = Dialog::new(format!("{label} for {}", order.name_any()), "The vote covers exactly this artifact.");
+    let dialog = dialog.body(subject(call, all, order, preparation)).noting((!is_approval).then_some(veto));
     let action = Action::new(Operation::Vote(decision, String::new()), &call.project, &name);
-    Ok(dialog.sending(call, label, &action, Some(tag(preparation))).await?.fixed(json!({"decision": decision})))
+    let dialog = dialog.asking(fields).sending(call, label, &action, Some(tag(preparation))).await?;
+    Ok(dialog.fixed(json!({"decision": decision})))
 }

@@ -28,15 +28,18 @@ fn active_run(plan: &UpgradePlan) -> Option<&str> {
     plan.status.as_ref()?.active_run_ref.as_deref().filter(|name| !name.is_empty())
 }
 
-fn state(plan: &UpgradePlan) -> (Look, &'static str) {
+fn state(plan: &UpgradePlan, runs: &[Arc<UpgradeRun>]) -> (Look, &'static str) {
     let status = plan.status.as_ref();
+    let active = active_run(plan).map(|name| read::named(runs, name).map_or((ACTIVE, ""), run::state));
     let is_invalid =
         status.is_some_and(|it| it.conditions.iter().any(|it| it.type_ == "Valid" && it.status == "False"));
-    match status {
+    match active {
         _ if is_invalid => (FAILED, "Invalid"),
-        _ if active_run(plan).is_some() => (ACTIVE, "Running"),
+        Some((PAUSED, _)) => (PAUSED, "Run suspended"),
+        Some(state @ (BLOCKED | WAITING, _)) => state,
+        Some(_) => (ACTIVE, "Running"),
         _ if plan.spec.suspend == Some(true) => (PAUSED, "Suspended"),
-        Some(status) if status.next_run_at.is_some() => (WAITING, "Scheduled"),
+        _ if status.is_some_and(|status| status.next_run_at.is_some()) => (WAITING, "Scheduled"),
         _ => (NOTE, "Started by hand"),
     }
 }
@@ -47,7 +50,7 @@ fn purpose(plan: &UpgradePlan) -> String {
 }
 
 pub(super) async fn list(call: &Call) -> Answer<Page> {
-    let plans = call.list::<UpgradePlan>().await?;
+    let (plans, runs) = (call.list::<UpgradePlan>().await?, read::runs(call, None).await?);
     let (shown, pager) = paged(call, &plans);
     let main = html! {
         (heading("Plans", "Each says how the resources of a Promise reach a new version, group by group."))
@@ -57,7 +60,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
                     p { "Apply an UpgradePlan. Its page then has a preview of what a run would do." }
                 }))
             } @else { ul.items { @for plan in shown {
-                @let (name, (look, word)) = (plan.name_any(), state(plan));
+                @let (name, (look, word)) = (plan.name_any(), state(plan, &runs));
                 li.item data-key=(name) {
                     (Look::plain("plan").shape())
                     div {
@@ -144,7 +147,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let said = [said, facts::about(&explanation, &["trigger", "last"])].concat();
     let (shown, pager) = paged(call, &runs);
     let main = html! {
-        (title(&call.name, Some(state(&plan)), &html! { (purpose(&plan)) }, &actions))
+        (title(&call.name, Some(state(&plan, &runs)), &html! { (purpose(&plan)) }, &actions))
         (facts::callout(&said, call.now()))
         (tabs(call, "Views of the plan", "tab", &[
             ("", html! { "Runs " span.dim { (runs.len()) } }),

@@ -150,7 +150,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 })),
             }
             @if let Some(cycle) = graph.as_ref().and_then(|graph| graph.cycle.as_ref()) {
-                footer { (NOTE.shape()) span.grow { (sentence(cycle)) " Deployment is not affected." } }
+                footer { (NOTE.shape()) span.grow { (sentence(cycle)) } }
             }
         }
         @if !next.0.is_empty() || !open.is_empty() {

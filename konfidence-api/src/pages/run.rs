@@ -208,7 +208,7 @@ impl Shown<'_> {
                             @if let Some(comment) = &approval.comment { ": " (quoted(comment)) } @else { "." }
                         }
                     }
-                    @if self.names_resources && progress.is_some() && !status.is_closed() && status.total > 0 {
+                    @if self.names_resources && progress.is_some() && status.total > 0 {
                         a.button.quiet href={ (here(self.call, &[("group", &status.name), ("page", "")])) "#resources" } {
                             "Resources" span.unseen { " of " (status.name) }
                         }
@@ -246,17 +246,19 @@ impl Shown<'_> {
     /// Lists the resources of the group that the URL names.
     fn resources(&self) -> Markup {
         let name = self.call.parameter("group");
-        let Some(group) = self.progress.iter().find(|it| it.group.name == name && self.names_resources) else {
+        let mut all = self.progress.iter().zip(groups(self.run));
+        let Some((group, status)) = all.find(|(_, status)| status.name == name && self.names_resources) else {
             return html! {};
         };
         let (shown, pager) = paged(self.call, &group.entries);
         let rows = html! { @for (resource, result) in shown {
-            @let is_skipped = self.run.spec.skip.contains(resource);
-            @let (look, word) = outcome(if is_skipped { Some(EntryOutcome::Skipped) } else { *result });
+            @let is_lost = result.is_none() && status.started_at.is_some();
+            @let (look, word) = if is_lost { (NOTE, "Not recorded") } else { outcome(*result) };
+            @let is_open = self.run.spec.skip.contains(resource) || !matches!(look, DONE | SKIPPED);
             tr data-key=(resource.to_string()) {
                 td { b { (resource.to_string()) } }
                 td { (look.line(&html! { (word) })) }
-                td { @if is_skipped || !matches!(look, DONE | SKIPPED) { (self.skipping(resource)) } }
+                td { @if is_open && !status.is_closed() { (self.skipping(resource)) } }
             }
         } };
         html! { div #resources .stack {

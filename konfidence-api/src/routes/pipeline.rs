@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::types::pipeline::{
-    After, Approval, Decision, HistoryEntry, Mode, Order, Preparation, Product, Serving,
-};
+use konfidence_sdk::types::pipeline::{Approval, Decision, HistoryEntry, Mode, Order, Preparation, Product, Serving};
 use konfidence_sdk_pipeline::{self as pipeline, Graph, History, Pipelines};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -15,7 +13,7 @@ use serde_json::json;
 
 use super::Route;
 use super::shapes::{Item, List, Nothing, View, list};
-use crate::act::{Action, Can, Operation, Stage};
+use crate::act::{Action, Can, Edit, Operation, Upstream};
 use crate::problem::{Answer, Problem};
 use crate::read::{Call, named, order_tag, pipelines};
 
@@ -32,10 +30,10 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/projects/{project}/servings/{name}", "A Serving", serving),
         Route::get("/projects/{project}/servings/{name}/history", history, deployments).with(&["verify"]),
         Route::post::<Order, _>("Creates an Order", |_, NewOrder { name, product, environment, mode, after }| {
-            Operation::CreateOrder([name, product, environment], stage(mode, after))
+            Operation::CreateOrder([name, product, environment], Edit { mode, after }.into())
         }),
-        Route::post::<Order, _>("Sets the mode and the upstream stages of an Order", |_, Edit { mode, after }| {
-            Operation::EditOrder(stage(mode, after))
+        Route::post::<Order, _>("Sets the mode and the upstream stages of an Order", |_, edit: Edit| {
+            Operation::EditOrder(edit.into())
         }),
         Route::post::<Serving, _>("Requests a Preparation; it is queued while a gate holds", |_, body: Requested| {
             Operation::PromoteOrder(Some(body.preparation))
@@ -56,26 +54,6 @@ struct NewOrder {
     mode: Mode,
     #[serde(default)]
     after: Vec<Upstream>,
-}
-
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-struct Edit {
-    mode: Mode,
-    /// It replaces the whole list.
-    after: Vec<Upstream>,
-}
-
-#[derive(Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-struct Upstream {
-    order: String,
-    #[serde(default)]
-    soak_seconds: i32,
-}
-
-fn stage(mode: Mode, after: Vec<Upstream>) -> Stage {
-    Stage { mode, after: after.into_iter().map(|it| After::new(it.order, it.soak_seconds)).collect() }
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

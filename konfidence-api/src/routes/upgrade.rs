@@ -96,7 +96,8 @@ struct RunEntry {
     group: String,
     namespace: String,
     name: String,
-    /// `Waiting`, `InFlight`, `Succeeded`, `Failed`, `Skipped` or `Unreadable`; null unless its group is the current one.
+    /// `Waiting`, `InFlight`, `Succeeded`, `Failed`, `Skipped` or `Unreadable`; null if its group has not begun, or
+    /// if the run has not recorded the outcome.
     outcome: Option<&'static str>,
 }
 

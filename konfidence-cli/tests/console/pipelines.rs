@@ -1,8 +1,9 @@
 //! The part of the tour that goes through the storefront's pipeline.
 
+use browser::Browser;
 use serde_json::json;
 
-use crate::console::support::each;
+use crate::console::support::{Server, each};
 use crate::console::tour::Tour;
 
 const ORDERS: &str = "/projects/bakery/orders";
@@ -76,7 +77,7 @@ async fn a_queued_promotion_is_shown_everywhere(tour: &Tour) {
     browser.click("[data-key=next]", "", "Withdraw").await;
     browser.confirm("Withdraw").await;
     browser.click("[data-key=next]", "Not promoted", "Promote").await;
-    browser.sees("dialog", &["Upstream", "ends at", "Checks", "Approvals", "It is queued"]).await;
+    browser.sees("dialog", &["Upstream", "ends at", "Checks", "Approvals", "waits for the stages before it"]).await;
     browser.sees("dialog [data-key=manifests]", &["ConfigMap storefront", "- version:", "+ version:"]).await;
     tour.audit().await;
     browser.confirm("Queue the promotion").await;
@@ -114,7 +115,7 @@ async fn review_comes_before_promote(tour: &Tour) {
     let again = api.post(&format!("{preparation}/vote"), etag.as_str().unwrap(), json!({"decision": "Reject"})).await;
     assert_eq!(again.ok()["repeated"], true);
     browser.click(".title", "", "Review").await;
-    browser.sees("dialog", &["approval is counted", "It is queued"]).await;
+    browser.sees("dialog", &["goes to storefront-web", "Gates"]).await;
     tour.audit().await;
     browser.confirm("Approve").await;
     browser.sees("[data-key=Votes] li", &["anna", "Approved"]).await;
@@ -129,7 +130,6 @@ async fn the_order_form(tour: &Tour) {
     browser.fill("#name", "Not A Name").await;
     assert_eq!(browser.texts("#environment option").await, ["Choose one", "dev", "prod", "qa", "staging"]);
     browser.element("#environment").await.select_by_label("prod").await.unwrap();
-    browser.click("dialog", "", "storefront-qa").await;
     browser.fill("[name='soak.storefront-qa']", "120").await;
     browser.click("dialog footer", "", "Create the Order").await;
     browser.sees("#refusal", &["Not done", "Not A Name"]).await;
@@ -185,4 +185,43 @@ async fn records_are_shown_verified(tour: &Tour) {
     assert_eq!(api.get("/projects/bakery/servings").await.ok()["total"], 8);
     assert!(api.get("/projects/bakery/preparations?limit=1").await.ok()["next"].is_string());
     assert!(each(&api.get("/inbox").await.ok()["items"], "/kind").contains(&"Preparation".to_owned()));
+}
+
+/// W146
+#[tokio::test]
+async fn the_dialogs_of_a_pipeline_say_what_then_happens() {
+    let Some(browser) = Browser::start("the console in a browser").await else { return };
+    let server = Server::demo().await;
+    let api = server.api();
+
+    // Every gate of this Preparation is open after the vote, but its votes are sealed only once it is promoted.
+    let promotion = json!({"mode": "Manual", "approvals": {"requiredApprovals": 1, "allowedGroups": ["head-bakers"]}});
+    let spec = json!({"productRef": {"name": "storefront"}, "environmentRef": {"name": "qa"}, "promotion": promotion});
+    let order = json!({"apiVersion": "delivery.kokumi.dev/v1alpha1", "kind": "Order", "metadata": {"name": "van"}, "spec": spec});
+    server.kube("POST", "/apis/delivery.kokumi.dev/v1alpha1/namespaces/bakery/orders", &order).await;
+    browser.open(&server.url("/p/bakery/orders/van")).await;
+    browser.click("[data-key=next]", "", "Review").await;
+    browser.sees("dialog", &["waits to be promoted"]).await;
+    browser.confirm("Approve").await;
+    browser.sees("#toast", &["Recorded; it waits to be promoted"]).await;
+    browser.click("[data-key=next]", "", "Promote").await;
+    assert!(!browser.sees("dialog", &["It is deployed at once"]).await.contains("queued"));
+    browser.confirm("Promote").await;
+    browser.sees("#toast", &["Done; it is deployed"]).await;
+    api.until("/projects/bakery/servings/van", "/object/status/history/0/sequence", 1).await;
+
+    let first = format!("{ORDERS}/storefront-dev");
+    let spec = api.get(&first).await.ok()["object"]["spec"].take();
+    browser.open(&server.url("/p/bakery/orders/storefront-dev?dialog=edit&of=storefront-dev")).await;
+    browser.click("dialog", "", "storefront-web").await;
+    browser.sees("dialog", &["the stages form a cycle, storefront-dev after storefront-web"]).await;
+    browser.click("dialog footer", "", "Save").await;
+    browser.sees("#refusal", &["Not done", "the stages form a cycle"]).await;
+    assert_eq!(api.get(&first).await.ok()["object"]["spec"], spec);
+
+    browser.open(&server.url("/p/bakery/orders/storefront-canary?dialog=edit&of=storefront-canary")).await;
+    browser.fill("[name='soak.storefront-staging-kiosk']", "600\u{e004}").await;
+    browser.sees("dialog", &["keeps a soak of 900s in storefront-staging-kiosk"]).await;
+    browser.confirm("Save").await;
+    browser.sees("[data-key=next]", &["Older gates", "keeps a soak of 900s"]).await;
 }

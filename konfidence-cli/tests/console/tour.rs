@@ -185,6 +185,8 @@ async fn upgrading(tour: &Tour) {
     browser.click("tr", "factory/oven-12", "Stop skipping").await;
     browser.confirm("Stop skipping").await;
     browser.click("li.item", "factory", "Approve").await;
+    // U119
+    browser.sees("dialog", &["12 resources of the group factory", "upgraded from now on"]).await;
     browser.fill("#note", "The night is quiet").await;
     browser.confirm("Approve").await;
     browser.sees("li.item", &["Approved by anna", "The night is quiet"]).await;
@@ -195,7 +197,15 @@ async fn upgrading(tour: &Tour) {
         .await;
     assert_eq!(late.outcome(), "409 already-approved");
     tour.act("Suspend", "starts no further resource", "Suspend").await;
-    tour.act("Resume", "starts resources again", "Resume").await;
+    // W147
+    let page = async |path| api.send("GET", path, "").await.text();
+    let (plan, run) = (page("/upgrade/plans/ovens").await, page("/upgrade/runs/ovens-winter").await);
+    assert!(plan.contains("Run suspended") && run.contains("The run is suspended") && !run.contains("spec.suspend"));
+    browser.click("li.item", "1 failure of 2 tolerated", "Resources").await;
+    browser.sees("tr", &["shops/oven-17", "Failed"]).await;
+    let closed = browser.sees("#resources", &["Upgraded"]).await;
+    assert!(!closed.contains("Skip") && !closed.contains("Not started"), "{closed}");
+    tour.act("Resume", "upgraded from now on", "Resume").await;
     tour.act("Cancel run", "is deleted", "Cancel the run").await;
 
     browser.click(".side", "", "Plans").await;

@@ -130,7 +130,7 @@ async fn u117_each_start_creates_a_run_of_a_valid_plan() {
 }
 
 #[tokio::test]
-async fn w115_entries_have_outcomes_while_their_group_is_current() {
+async fn u118_w115_entries_keep_their_outcomes_when_their_group_closes() {
     let bakery = Bakery::rolling().await;
     let entries = async || {
         let groups = bakery.upgrades.progress(&*bakery.get(&monday()).await).await.unwrap().unwrap();
@@ -141,7 +141,7 @@ async fn w115_entries_have_outcomes_while_their_group_is_current() {
     bakery.upgrades.skip(&monday(), &oven("spelt")).await.unwrap();
     assert_eq!(entries().await, [Some(EntryOutcome::Succeeded), Some(EntryOutcome::Skipped), None]);
     bakery.reconcile().await;
-    assert_eq!(entries().await, [None, None, Some(EntryOutcome::Waiting)]);
+    assert_eq!(entries().await, [EntryOutcome::Succeeded, EntryOutcome::Skipped, EntryOutcome::Waiting].map(Some));
 }
 
 #[tokio::test]
