@@ -8,7 +8,7 @@ use konfidence_sdk::text::OneLine;
 use konfidence_sdk_application::services::Provenance;
 use konfidence_sdk_core::clock::parse_duration;
 use konfidence_sdk_core::promotion::split_vector;
-use konfidence_sdk_history::{Unit, outcome, serving_at};
+use konfidence_sdk_history::{Unit, outcome, serving_at, written};
 use konfidence_types::Time;
 use konfidence_types::history::Release;
 use serde::Serialize;
@@ -256,10 +256,11 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
         lines.extend(std::iter::from_fn(|| events.next_if(|(when, _)| *when > release.promoted_at)).map(line_of));
         lines.push(line.into());
         lines.extend(origin.iter().map(|origin| format!("  {}", OneLine(origin))));
+        let (reason, comments) = written(release);
         let notes = [
-            (if release.rollback { "rollback" } else { "reason" }, &release.reason),
-            ("failure", &release.failure),
-            ("gap", &release.gap),
+            (if release.rollback { "rollback" } else { "reason" }, reason.unwrap_or_default()),
+            ("failure", &*release.failure),
+            ("gap", &*release.gap),
         ];
         lines.extend(
             notes
@@ -267,8 +268,7 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
                 .filter(|(_, text)| !text.is_empty())
                 .map(|(label, text)| format!("  {label}: {}", OneLine(text))),
         );
-        let comments = release.comments.iter().filter(|comment| comment.text != release.reason);
-        lines.extend(comments.map(|it| format!("  {}", OneLine(it))));
+        lines.extend(comments.iter().map(|it| format!("  {}", OneLine(it))));
         lines.extend(merge(release).map(|it| format!("  {}", OneLine(&it))));
         lines.extend(release.overrides.iter().map(|it| format!("  {}", OneLine(it))));
         lines.extend(release.changed_by_hand.iter().map(|it| format!("  {}", OneLine(it))));
@@ -340,6 +340,24 @@ mod tests {
             spreadsheet(&[Row { app: None, outcome: "Served", release: &release, origin: None, secrets: Vec::new() }])
                 .expect("a sheet");
         assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,,,,,"#));
+    }
+
+    #[test]
+    fn h10_each_comment_is_shown_once_with_its_author() {
+        let below = |is_rollback, comments: [(&str, &str); 2]| {
+            let mut release = Release::default();
+            (release.rollback, release.requested_by, release.reason) = (is_rollback, "anna".into(), "tested".into());
+            release.comments =
+                comments.map(|(by, text)| konfidence_types::history::ApprovalComment::new(by, text)).into();
+            let rows = [Row { app: None, outcome: "Served", release: &release, origin: None, secrets: Vec::new() }];
+            table(&rows, &[]).lines().skip(2).map(str::trim).collect::<Vec<_>>().join("|")
+        };
+        assert_eq!(below(false, [("ben", "tested"), ("carla", "fine")]), "ben commented: tested|carla commented: fine");
+        assert_eq!(
+            below(false, [("ben", "ok"), ("carla", "ok")]),
+            "reason: tested|ben commented: ok|carla commented: ok"
+        );
+        assert_eq!(below(true, [("anna", "tested"), ("ben", "tested")]), "rollback: tested|ben commented: tested");
     }
 
     #[test]

@@ -20,7 +20,7 @@ use std::sync::Arc;
 #[doc(hidden)]
 pub use domain::Snapshot;
 pub use domain::{HistoryStore, Unit};
-pub use queries::{outcome, serving_at, totals};
+pub use queries::{outcome, serving_at, totals, written};
 
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::NoEvents;

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use konfidence_sdk_core::release::versions::VERSIONS;
 use konfidence_types::Time;
-use konfidence_types::history::{Release, Totals};
+use konfidence_types::history::{ApprovalComment, Release, Totals};
 
 /// Returns since when a release has counted as deployed. Where nothing reports traffic, its promotion stands for that.
 fn deployed_at(release: &Release, all: &[Release]) -> Option<Timestamp> {
@@ -57,6 +57,18 @@ pub fn outcome(releases: &[Release], index: usize) -> &'static str {
         Some(release) if release.served_at.is_some() => "Served",
         _ => "Promoted",
     }
+}
+
+/// Returns the reason of a release and its approvers' comments, so that each text appears once, with its author (H10).
+///
+/// A release without a reason of its own has the first comment in its place. Whoever asks for a rollback approves it with its reason.
+pub fn written(release: &Release) -> (Option<&str>, Vec<&ApprovalComment>) {
+    let repeats = |comment: &ApprovalComment| comment.text == release.reason;
+    let is_borrowed = !release.rollback && release.comments.iter().any(repeats);
+    let is_reason =
+        |comment: &ApprovalComment| release.rollback && repeats(comment) && comment.by == release.requested_by;
+    let reason = Some(&*release.reason).filter(|reason| !reason.is_empty() && !is_borrowed);
+    (reason, release.comments.iter().filter(|comment| !is_reason(comment)).collect())
 }
 
 /// Sums up the releases that were promoted at or after `since` (H7).
