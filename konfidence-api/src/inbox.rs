@@ -1,23 +1,36 @@
 //! What a user can decide now, in all projects (W74).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::Place;
 use konfidence_sdk::project::versions::StageState;
+use konfidence_sdk::project::versions::internal::{is_of_app, is_read_only};
 use konfidence_sdk::types::pipeline::{self, Preparation};
+use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::upgrade::{UpgradeCondition, UpgradeRun};
-use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk::types::{Stage, VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk::{ResourceExt, Timestamp};
+use konfidence_sdk_core::marks::rollbacks::ROLLBACK_STARTED;
+use konfidence_sdk_core::marks::{Marked, ROLLBACK};
+use konfidence_sdk_core::policy::is_emergency_stop;
 use konfidence_sdk_core::promotion::awaits_clearance;
 use konfidence_sdk_pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
 
-use crate::act::{Action, Operation};
+use crate::act::{Action, Operation, StageOperation};
 use crate::problem::Answer;
-use crate::read::{Area, Board, Call, Flow, count, encode, gates, pipelines, stage_title, visible, voter};
+use crate::read::{
+    self, Area, Board, Call, Flow, app_page, count, encode, gates, pipelines, stage_title, visible, voter,
+};
 
 pub(crate) enum Decision {
     /// A candidate that waits for approval.
     Promotion(Arc<Flow>, Arc<VectorPromotion>),
+    /// A rollback that is held by a gate which the user may override, with that gate's name.
+    Rollback(Arc<Flow>, Arc<VectorPromotion>, String),
+    /// An emergency stop that the user may end, with a Stage that it covers.
+    Freeze(Arc<StagePolicy>, Arc<Stage>),
     /// A group of a run that waits for approval.
     Group(Arc<UpgradeRun>, String),
     /// An open promotion of a pipeline, in which the user has a step.
@@ -32,16 +45,26 @@ impl Decision {
         let time = match self {
             Self::Open(open) => return open.since,
             Self::Step(.., since) => return *since,
-            Self::Promotion(_, promotion) => promotion.creation_timestamp(),
+            Self::Promotion(_, promotion) | Self::Rollback(_, promotion, _) => promotion.creation_timestamp(),
+            Self::Freeze(policy, _) => policy.creation_timestamp(),
             Self::Group(run, _) => run.condition(UpgradeCondition::Approved).map(|it| it.last_transition_time.clone()),
         };
         time.map(|time| time.0).unwrap_or_default()
     }
 
+    pub(crate) fn is_rollback(&self) -> bool {
+        matches!(self, Self::Promotion(_, promotion) | Self::Rollback(_, promotion, _) if promotion.has(&ROLLBACK))
+    }
+
     /// Returns kind, project and name of the object that is decided on.
     pub(crate) fn subject(&self) -> (&'static str, &str, String) {
         match self {
-            Self::Promotion(flow, promotion) => ("VectorPromotion", flow.project(), promotion.name_any()),
+            Self::Promotion(flow, promotion) | Self::Rollback(flow, promotion, _) => {
+                ("VectorPromotion", flow.project(), promotion.name_any())
+            }
+            Self::Freeze(policy, _) => {
+                ("StagePolicy", policy.metadata.namespace.as_deref().unwrap_or_default(), policy.name_any())
+            }
             Self::Open(open) => ("Preparation", &open.namespace, open.preparation.clone()),
             Self::Step(stage, ..) => ("Stage", &stage.project, stage.to_string()),
             Self::Group(run, _) => ("UpgradeRun", "", run.name_any()),
@@ -53,16 +76,20 @@ impl Decision {
             Self::Promotion(_, promotion) => {
                 format!("approval for {}", stage_title(&promotion.spec.target.landscape, &promotion.spec.target.name))
             }
+            Self::Rollback(.., gate) => format!("a gatekeeper to override the gate {gate}"),
+            Self::Freeze(..) => "a gatekeeper to unfreeze it".into(),
             Self::Open(open) => open.waits_for.clone(),
             Self::Step(_, step, _) => format!("approval of step {step} of its rollout"),
             Self::Group(_, group) => format!("approval of the group {group}"),
         }
     }
 
-    /// Returns the user's step: `Review` or `Promote`.
+    /// Returns the user's step: `Review`, `Promote`, `Override` or `Unfreeze`.
     pub(crate) fn step(&self) -> &'static str {
         match self {
             Self::Open(open) if open.step == Some(UserStep::Promote) => "Promote",
+            Self::Rollback(..) => "Override",
+            Self::Freeze(..) => "Unfreeze",
             _ => "Review",
         }
     }
@@ -70,9 +97,28 @@ impl Decision {
     /// Returns the page of the console, with the dialog of that step.
     pub(crate) fn page(&self) -> String {
         let (_, project, name) = self.subject();
+        let of_stage = |landscape: &str, stage: &str, is_app: bool, query: String| {
+            let landscape = encode(landscape);
+            if is_app {
+                format!("{}?{query}&for={landscape}", app_page(project, stage))
+            } else {
+                format!("/p/{}/stages/{landscape}/{}?{query}", encode(project), encode(stage))
+            }
+        };
         let (project, name) = (encode(project), encode(&name));
         match self {
             Self::Promotion(flow, _) => format!("{}?dialog=approve&of={name}", flow.page()),
+            Self::Rollback(flow, promotion, gate) => {
+                let (target, query) =
+                    (&promotion.spec.target, format!("dialog=override&of={name}&in={}", encode(gate)));
+                of_stage(&target.landscape, &target.name, flow.app().is_some(), query)
+            }
+            Self::Freeze(policy, stage) => {
+                let target = &policy.spec.target;
+                let query =
+                    format!("dialog=unfreeze&in={}", if target.stages.is_empty() { "landscape" } else { "stage" });
+                of_stage(&target.landscape, &stage.name_any(), is_of_app(stage), query)
+            }
             Self::Step(stage, ..) => format!("/p/{project}/stages/{stage}?dialog=continue"),
             Self::Open(_) => {
                 let dialog = if self.step() == "Promote" { "promote" } else { "approve" };
@@ -111,6 +157,16 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
                 }
             }
         }
+        if call.service.serves(Area::Policy) && call.may_list::<StagePolicy>(project).await? {
+            for flow in board.flows.iter().filter(|flow| may_hold_rollback(flow)) {
+                // One that the user can still approve is listed for that.
+                let held = Box::pin(held_rollback(call, flow)).await?;
+                let held =
+                    held.filter(|held| decisions.iter().all(|it| !it.is_rollback() || it.subject() != held.subject()));
+                decisions.extend(held);
+            }
+            decisions.extend(freezes(call, project).await?);
+        }
         if board.counts.keys().any(|(.., state)| state.is_some_and(StageState::is_unsettled))
             && may(Operation::Approve(String::new()), project).await?
         {
@@ -132,12 +188,68 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
     Ok(decisions)
 }
 
-/// Returns the [`decisions`] that a page shows: of each flow, only the newest candidate that is worth a look.
+/// Returns the [`decisions`] that a page shows: of each flow, the newest rollback and the newest other candidate that is worth a look.
 pub(crate) async fn newest(call: &Call, projects: &[String]) -> Answer<Vec<Decision>> {
     let mut all = decisions(call, projects).await?;
-    all.retain(|decision| !matches!(decision, Decision::Promotion(flow, promotion) if flow.is_futile(promotion)));
-    all.dedup_by(|older, newer| matches!((older, newer), (Decision::Promotion(one, _), Decision::Promotion(other, _)) if Arc::ptr_eq(one, other)));
+    let mut shown = BTreeSet::new();
+    all.retain(|decision| match decision {
+        Decision::Promotion(flow, promotion) => {
+            !flow.is_futile(promotion)
+                && shown.insert((flow.project().to_owned(), flow.name.clone(), decision.is_rollback()))
+        }
+        _ => true,
+    });
     Ok(all)
+}
+
+/// Returns whether it is worth reading the gates of `flow` for a rollback. Through git, they also hold one that has started.
+fn may_hold_rollback(flow: &Flow) -> bool {
+    flow.summary.candidates.iter().any(|candidate| candidate.has(&ROLLBACK))
+        || (flow.stage_state.is_some_and(StageState::is_unsettled)
+            && flow.stage(&flow.ends()[1]).is_some_and(|stage| stage.has(&ROLLBACK_STARTED)))
+}
+
+/// Returns the first rollback of `flow` that is held by a gate which the user can override.
+async fn held_rollback(call: &Call, flow: &Arc<Flow>) -> Answer<Option<Decision>> {
+    let (target, promotions) = (&flow.config.spec.target, flow.promotions());
+    // A target that does not resolve is among the failures.
+    let all = call.service.project(flow.project()).held(Place::from(target)).await.unwrap_or_default();
+    for held in all {
+        let Some(rollback) = promotions.iter().find(|it| it.name_any() == held.name && it.has(&ROLLBACK)) else {
+            continue;
+        };
+        for gate in held.gates.iter().filter(|gate| !gate.passes()) {
+            let operation = StageOperation::Override {
+                promotion: Some(held.name.clone()),
+                vector: None,
+                gates: vec![gate.name.clone()],
+                reason: "any".into(),
+                duration: None,
+            };
+            if Action::new(operation.within(&target.landscape), flow.project(), &target.name).can(call).await?.allowed {
+                return Ok(Some(Decision::Rollback(flow.clone(), Arc::clone(rollback), gate.name.clone())));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the emergency stops of a project, if the user may end them.
+async fn freezes(call: &Call, project: &str) -> Answer<Vec<Decision>> {
+    let mut stops = visible::<StagePolicy>(call, project).await?;
+    // A Stage's page ends its own stop, and that of its Landscape.
+    stops.retain(|policy| is_emergency_stop(policy, call.now()) && policy.spec.target.stages.len() <= 1);
+    let unfreeze = Action::new(StageOperation::Unfreeze { whole_landscape: false }.within(""), project, "");
+    if stops.is_empty() || unfreeze.lacking(call).await?.is_some() {
+        return Ok(Vec::new());
+    }
+    let mut stages = read::stages(call, project).await?.unwrap_or_default();
+    stages.sort_by_key(|placed| is_read_only(&placed.stage));
+    let decision = |policy: Arc<StagePolicy>| {
+        let covered = stages.iter().find(|it| policy.spec.target.covers(&it.landscape, &it.stage.name_any()))?;
+        Some(Decision::Freeze(policy, covered.stage.clone()))
+    };
+    Ok(stops.into_iter().filter_map(decision).collect())
 }
 
 /// Returns the steps of a project's rollouts that need an approver.

@@ -6,14 +6,14 @@ use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::versions::{State, VersionTable, Versions};
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::types::delivery::ActiveVector;
-use konfidence_sdk::types::history::Release;
+use konfidence_sdk_application::services::Origins;
 use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
 
 use super::apps::{self, Decisions};
-use super::parts::{BLOCKED, Look, card, heading, nothing};
-use super::text::{at, listed, quoted, sentence};
-use super::{Page, app_actions, reviews, timeline};
+use super::parts::{BLOCKED, card, heading, nothing};
+use super::text::{at, sentence};
+use super::{Page, app_actions, timeline};
 use crate::problem::{Answer, Problem};
 use crate::read::{Call, histories};
 use crate::versions;
@@ -98,9 +98,11 @@ async fn releases(call: &Call, stages: &[String]) -> Answer<Markup> {
     for stage in stages.iter().rev() {
         let Some(history) = histories::recent(call, Some(stage), &call.name).await? else { continue };
         let all = &history.spec.releases;
-        for (index, entry) in all.iter().enumerate() {
-            let time = entry.promoted_at.as_ref().map(|time| time.0);
-            items.push((time, release(stage, entry, timeline::outcome(all, index))));
+        for (index, release) in all.iter().enumerate() {
+            let versions = Versions::in_name(&release.vector).unwrap_or_default();
+            let name = html! { b { (stage) } code { @if release.changes.is_empty() { (versions) } @else { (release.changes) } } };
+            let time = release.promoted_at.as_ref().map(|time| time.0);
+            items.push((time, timeline::item(all, index, &name, &Origins::default(), None)));
         }
     }
     if items.is_empty() {
@@ -108,21 +110,4 @@ async fn releases(call: &Call, stages: &[String]) -> Answer<Markup> {
     }
     items.sort_by_key(|(time, _)| Reverse(*time));
     Ok(html! { ol.items { @for (_, item) in items.iter().take(MAX_RELEASES) { (item) } } })
-}
-
-fn release(stage: &str, release: &Release, (look, outcome): (Look, &str)) -> Markup {
-    let versions = Versions::in_name(&release.vector).unwrap_or_default();
-    look.item(&html! {
-        div.row.wrap {
-            b { (stage) }
-            @if release.changes.is_empty() { @for (name, version) in versions.iter() { code { (name) " " (version) } } }
-            @else { (reviews::outward(Some(&release.link), &html! { code { (release.changes) } })) }
-            span { (outcome) }
-            @if release.rollback { span.tag { "rollback" } }
-            @if let Some(time) = &release.promoted_at { span.dim.end { (at(time.0)) } }
-        }
-        @if !release.approved_by.is_empty() { p { "Approved by " (listed(&release.approved_by)) "." } }
-        @if !release.reason.is_empty() { p { (quoted(&release.reason)) } }
-        @if !release.failure.is_empty() { p { (sentence(&release.failure)) } }
-    })
 }

@@ -1,6 +1,6 @@
 //! The first page of a project that is released through git: its apps by stage, with the decisions in their cells (V40).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::internal::hide_settled_apps;
@@ -27,24 +27,34 @@ const MAX_NOTES: usize = 50;
 pub(super) type Decisions<'a> = BTreeMap<&'a str, &'a Review>;
 
 pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page> {
-    let VersionTable { stages: columns, mut rows, mut notes, mut decisions, .. } =
-        versions::table(call, stages).await?;
+    let mut table = versions::table(call, stages).await?;
+    let is_frozen =
+        |column: usize| table.rows.iter().filter_map(|row| row.cells[column].as_ref()).all(|cell| cell.is_frozen);
+    let frozen_columns: Vec<_> = (0..table.stages.len()).map(is_frozen).collect();
     let filter = call.parameter("filter").trim().to_lowercase();
     if !filter.is_empty() {
-        rows.retain(|row| fits(row, &filter));
-        let has_app = |app: &String| rows.iter().any(|row| row.name.split('/').next() == Some(app));
-        notes.retain(|note| note.apps.is_empty() || note.apps.iter().any(has_app));
-        let waiting: Vec<_> = rows
-            .iter()
-            .flat_map(|row| row.cells.iter().flatten())
-            .flat_map(|cell| &cell.next)
-            .flat_map(|next| &next.promotion)
-            .collect();
-        decisions.retain(|review| waiting.contains(&&review.promotion));
+        narrow(&mut table, &filter);
     }
+    // One promotion has a dialog of its own.
+    let of = call.parameter("of");
+    let dialog = if call.parameter("dialog") == "approve" && (of.is_empty() || of.contains(',')) {
+        Some(Box::pin(reviews::several(call, stages, &table)).await?)
+    } else {
+        Box::pin(dialog(call)).await?
+    };
+    let review_all = review_all(call, &table);
+    let VersionTable { stages: columns, mut rows, notes, decisions, .. } = table;
     let total = rows.len();
     let shows_all = !filter.is_empty() || !call.parameter("all").is_empty();
+    let has_own_freeze = |row: &mut Row| {
+        row.cells
+            .iter()
+            .zip(&frozen_columns)
+            .any(|(cell, whole)| !whole && cell.as_ref().is_some_and(|cell| cell.is_frozen))
+    };
+    let frozen_rows: Vec<_> = rows.extract_if(.., has_own_freeze).collect();
     let hidden = if shows_all { 0 } else { hide_settled_apps(&mut rows) };
+    rows.splice(..0, frozen_rows);
     rows.sort_by_key(|row| std::cmp::Reverse(row.state()));
     let (shown, pager) = paged(call, &rows);
     let by_name: Decisions<'_> = decisions.iter().map(|review| (&*review.promotion, review)).collect();
@@ -55,14 +65,14 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
         "What runs in each stage. What waits was not examined, because you may not list vectorpromotions."
     };
     let main = html! {
-        (title("Versions", None, &html! { (lead) }, &review_all(call, &decisions)))
+        (title("Versions", None, &html! { (lead) }, &review_all))
         form.row.filter action=(call.path) data-instant {
             input name="filter" aria-label="Filter by app, version or state" placeholder="Filter by app, version or state" value=(call.parameter("filter"));
         }
         section.card aria-label="Versions" {
             @if total == 0 { (nothing("No app fits this filter.")) }
             @if !shown.is_empty() { div.scroll tabindex="0" role="group" aria-label="Apps" { table.matrix.apps {
-                thead { tr { th { "App" } @for stage in &columns { th { b { (stage) } } } } }
+                thead { tr { th { "App" } @for (stage, is_frozen) in columns.iter().zip(&frozen_columns) { th { b { (stage) } @if *is_frozen { " " (frozen()) } } } } }
                 tbody { @for row in shown { tr data-key=(row.name) {
                     @let own_page = has_apps.then(|| app_page(&call.project, row.app()));
                     th scope="row" { @if let Some(page) = &own_page { a.text href=(page) { b { (row.name) } } } @else { (row.name) } }
@@ -76,30 +86,42 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
             } } }
             @if hidden > 0 { footer {
                 (DONE.shape()) span.grow { (plural(hidden, "app")) (if hidden == 1 { " is" } else { " are" }) " the same in all stages." }
+                @for (stage, _) in columns.iter().zip(&frozen_columns).filter(|it| *it.1) { (PAUSED.badge(&format!("{stage} is frozen"))) }
                 a.text href=(here(call, &[("all", "true")])) { "Show all" }
             } }
         }
         (pager)
         @if !notes.is_empty() { (reasons(&notes)) }
     };
-    Ok(Page::list("Versions", main).with(Box::pin(dialog(call, stages)).await?))
+    Ok(Page::list("Versions", main).with(dialog))
 }
 
-fn fits(row: &Row, filter: &str) -> bool {
-    let texts = row.cells.iter().flatten().flat_map(|cell| [cell.version.clone(), cell.to_string()]);
-    texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
+/// Keeps the rows that fit `filter`, with their notes and decisions.
+fn narrow(VersionTable { rows, notes, decisions, .. }: &mut VersionTable, filter: &str) {
+    rows.retain(|row| {
+        let texts = row.cells.iter().flatten().flat_map(|cell| {
+            [cell.version.clone(), cell.to_string(), if cell.is_frozen { "frozen".into() } else { String::new() }]
+        });
+        texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
+    });
+    notes.retain(|note| note.apps.is_empty() || rows.iter().any(|row| note.apps.iter().any(|app| app == row.app())));
+    let waiting = promotions_in(rows, |_| true);
+    decisions.retain(|review| waiting.contains(&*review.promotion));
 }
 
-/// Returns the dialog about the promotions that the URL names.
-pub(super) async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Option<Dialog>> {
+/// Returns the names of the promotions that wait in some of the cells.
+pub(super) fn promotions_in(rows: &[Row], is_wanted: fn(&Cell) -> bool) -> BTreeSet<&str> {
+    let cells = rows.iter().flat_map(|row| &row.cells).flatten().filter(|cell| is_wanted(cell));
+    cells.flat_map(|cell| &cell.next).filter_map(|next| next.promotion.as_deref()).collect()
+}
+
+/// Returns the dialog about the promotion that the URL names.
+pub(super) async fn dialog(call: &Call) -> Answer<Option<Dialog>> {
     let of = call.parameter("of");
     if !matches!(call.parameter("dialog"), "approve" | "reject") {
         return Ok(None);
     }
     let promotions = call.list::<VectorPromotion>().await?;
-    if of.contains(',') {
-        return reviews::several(call, stages).await.map(Some);
-    }
     if let Some(promotion) = promotions.iter().find(|promotion| promotion.name_any() == of)
         && let Some(flow) =
             Flow::load(&call.service, &Key::new(&*call.project, &*promotion.spec.vector_promotion_config_name)).await?
@@ -109,13 +131,16 @@ pub(super) async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Opt
     Ok(Some(Dialog::gone(&format!("the promotion {of}"))))
 }
 
-fn review_all(call: &Call, decisions: &[Review]) -> Markup {
-    let names: Vec<_> = decisions.iter().take(reviews::MAX_REVIEWED).map(|review| &*review.promotion).collect();
-    html! { @if !names.is_empty() {
-        a.button.primary href=(here(call, &[("dialog", "approve"), ("of", &names.join(","))])) data-opens {
-            "Review " @if names.len() < decisions.len() { (names.len()) " of " } (plural(decisions.len(), "release")) "…"
+fn review_all(call: &Call, table: &VersionTable) -> Markup {
+    html! { @if let Some((stage, number)) = reviews::waiting_stages(table).last() {
+        a.button.primary href=(here(call, &[("dialog", "approve"), ("in", stage)])) data-opens {
+            "Review " (plural(*number, "release")) " for " (stage) "…"
         }
     } }
+}
+
+pub(super) fn frozen() -> Markup {
+    PAUSED.badge("Frozen")
 }
 
 pub(super) fn look(state: State) -> Look {
@@ -138,6 +163,7 @@ pub(super) fn cell(call: &Call, page: Option<&str>, shown: &Cell, decisions: &De
         @let version = html! { code title=(shown.version) { b { (abbreviated(tag(&shown.version))) } } };
         @if let Some(page) = page { a href=(page) { (version) } } @else { (version) }
         @if shown.state != State::Running { (badge(shown.state)) }
+        @if shown.is_frozen { (frozen()) }
         @for version in &shown.next { (next(call, version, decisions)) }
     } }
 }

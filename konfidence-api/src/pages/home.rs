@@ -6,13 +6,14 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk_git::project::internal::LandscapeStage;
+use konfidence_sdk_pipeline::OpenPromotion;
 use maud::{Markup, html};
 
 use super::icons::icon;
 use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
-use super::text::{Marks, plural, since};
-use super::{Page, differences, origins, reviews};
+use super::text::{Marks, capital, ends, plural, sentence, since};
+use super::{Page, apps, differences, origins, reviews};
 use crate::inbox::{self, Decision};
 use crate::problem::Answer;
 use crate::read::{self, Call, Failure, Hit};
@@ -25,7 +26,7 @@ const MAX_COMPARED: usize = 20;
 pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let projects = read::projects(call).await?;
     let mut decisions = inbox::newest(call, &projects).await?;
-    decisions.sort_by_cached_key(Decision::order);
+    decisions.sort_by_cached_key(|decision| (!decision.is_rollback(), decision.order()));
     let (shown, pager) = paged(call, &decisions);
     let failures = read::failures(call, &projects).await?;
     let listed = &failures[..failures.len().min(MAX_FAILURES)];
@@ -53,16 +54,20 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
         };
         rows.push(item(call, decision, wording(project), &changes));
     }
+    let (rollbacks, rows) = rows.split_at(shown.partition_point(Decision::is_rollback));
     let main = html! {
         (heading("Needs you", "What has failed and what you can decide now, in all projects."))
+        @if !rollbacks.is_empty() {
+            (card("Rollbacks that wait", &rollbacks.len().to_string(), &html! { ol.items { @for row in rollbacks { (row) } } }))
+        }
         @if !failures.is_empty() {
             (card(if failures.iter().any(|it| it.noun == Failure::HOTFIX) { "Failed, or changed by hand" } else { "Failed" }, &failures.len().to_string(), &html! {
                 ol.items { @for failure in listed { (failed(failure, wording(&failure.project))) } }
             }))
         }
-        section.card aria-label="Decisions" {
+        section.card aria-label="Decisions" hidden[rows.is_empty() && !rollbacks.is_empty()] {
             @if !shown.is_empty() {
-                ol.items { @for row in &rows { (row) } }
+                ol.items { @for row in rows { (row) } }
                 @for (project, _) in git_stages.iter().filter(|(_, stages)| !stages.is_empty()) { (together(project, shown)) }
             } @else if let Some(project) = projects.first() {
                 (empty("done", if failures.is_empty() { "Nothing waits for you." } else { "No decision waits for you." }, &html! {
@@ -87,7 +92,7 @@ fn failed(failure: &Failure, wording: Option<&Wording>) -> Markup {
     html! { li.item data-key=(failure.page) {
         (if failure.noun == Failure::HOTFIX { BLOCKED.shape() } else { FAILED.shape() })
         div {
-            div.row.wrap { b { (failure.name) } span.tag { (failure.noun) } span.tag { (failure.project) } }
+            div.row.wrap { b { (failure.name) } @if !failure.version.is_empty() { code { (ends(&failure.version)) } } span.tag { (failure.noun) } span.tag { (failure.project) } }
             p { (origins::message(wording, &failure.message)) }
         }
         a.button href=(failure.page) { "Open" span.unseen { " " (failure.name) } }
@@ -101,10 +106,6 @@ fn failed_source(decision: &Decision) -> Option<String> {
     let stage = flow.stage(&source).filter(|stage| stage.spec.vector == promotion.spec.vector)?;
     let of_source = StageState::of(stage);
     of_source.has_failed().then(|| format!("{}: {}", end_name(&source), of_source.summary))
-}
-
-fn review_page(project: &str, promotions: &str) -> String {
-    format!("/p/{}/versions?dialog=approve&of={}", read::encode(project), read::encode(promotions))
 }
 
 /// Shows a candidate by its changes, if its target is among `stages`.
@@ -123,11 +124,32 @@ fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> O
     } })
 }
 
+/// Offers one review for each stage of `project` in which several releases wait.
 fn together(project: &str, shown: &[Decision]) -> Markup {
-    let own =
-        shown.iter().map(Decision::subject).filter(|(kind, own, _)| *kind == "VectorPromotion" && *own == project);
-    let names: Vec<_> = own.map(|(.., name)| name).collect();
-    html! { @if names.len() > 1 { footer { a.text href=(review_page(project, &names.join(","))) { "Review these " (names.len()) " of " (project) " together…" } } } }
+    let mut numbers = BTreeMap::<_, usize>::new();
+    for decision in shown.iter().filter(|it| !it.is_rollback()) {
+        if let Decision::Promotion(flow, promotion) = decision
+            && flow.project() == project
+            && flow.app().is_some()
+        {
+            *numbers.entry(&promotion.spec.target.landscape).or_default() += 1;
+        }
+    }
+    html! { @for (stage, number) in numbers.into_iter().filter(|(_, number)| *number > 1) { footer {
+        a.text href={ "/p/" (read::encode(project)) "/versions?dialog=approve&in=" (read::encode(stage)) } {
+            "Review these " (number) " of " (project) " for " (stage) " together…"
+        }
+    } } }
+}
+
+/// Says what an open promotion waits for, without its warning.
+fn needs(open: &OpenPromotion) -> String {
+    let warning = open.warning.as_ref().map(|warning| format!(" ({warning})")).unwrap_or_default();
+    match open.waits_for.strip_suffix(&warning).unwrap_or(&open.waits_for) {
+        _ if open.is_approved => "Waits to be promoted".into(),
+        objection if open.has_objection => capital(objection),
+        votes => format!("Waits for {votes}"),
+    }
 }
 
 fn item(call: &Call, decision: &Decision, wording: Option<&Wording>, changes: &Markup) -> Markup {
@@ -138,15 +160,32 @@ fn item(call: &Call, decision: &Decision, wording: Option<&Wording>, changes: &M
             (Marks::new(flow.summary.source_vector.as_deref()).with(wording).vector(&promotion.spec.vector))
             @if let Some(failure) = failed_source(decision) { (FAILED.badge(&failure)) }
         },
+        Decision::Rollback(flow, promotion, _) => html! {
+            b { (read::stage_title(&promotion.spec.target.landscape, &promotion.spec.target.name)) }
+            span { "back to " code { (ends(&flow.version(&promotion.spec.vector))) } }
+        },
+        Decision::Freeze(policy, stage) => {
+            let target = &policy.spec.target;
+            let whole = format!("All of {}", target.landscape);
+            html! { b { (if target.stages.is_empty() { whole } else { read::stage_title(&target.landscape, &stage.name_any()) }) } (apps::frozen()) }
+        }
         Decision::Open(open) => html! { b { (open.order) } (super::gates::revision_of(open)) },
         Decision::Step(stage, ..) => html! { b { (read::stage_title(&stage.landscape, &stage.name)) } },
         Decision::Group(run, _) => html! { b { (run.name_any()) } },
+    };
+    let (waits_for, warning) = match decision {
+        Decision::Open(open) => (needs(open), open.warning.as_deref()),
+        _ => (format!("Waits for {}", decision.waits_for()), None),
     };
     html! { li.item data-key={ (kind) (project) "/" (name) } {
         (BLOCKED.shape())
         div {
             div.row.wrap { (what) span.tag { (if project.is_empty() { "upgrade" } else { project }) } }
-            p { @match &*decision.waits_for() { "promote" => "Waits to be promoted", what if what.starts_with("changes") => (super::text::capital(what)), what => { "Waits for " (what) } } span.dim { " · " (since(decision.since(), call.now())) } }
+            p { (waits_for) span.dim { " · " (since(decision.since(), call.now())) } }
+            @if let Some(warning) = warning { div.toned.blocked { "Warning: " (warning) "." } }
+            @if let Decision::Freeze(policy, _) = decision {
+                @for freeze in policy.spec.gates.iter().filter_map(|gate| gate.freeze.as_ref()) { p.dim { (sentence(&freeze.reason)) } }
+            }
             (changes)
         }
         a.button href=(decision.page()) { (decision.step()) "…" span.unseen { " " (name) } }

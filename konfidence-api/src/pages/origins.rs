@@ -4,11 +4,13 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk::project::versions::internal::version_in;
 use konfidence_sdk::store::{ObjectStore, Query};
 use konfidence_sdk::types::pushes::Origin;
 use konfidence_sdk::types::{Stage, VectorTemplate};
 use konfidence_sdk_application::config::is_template_of_pushes;
 use konfidence_sdk_application::services::{Origins, Provenance};
+use konfidence_sdk_core::release::ids::vector_id;
 use maud::{Markup, html};
 
 use super::text::sentence;
@@ -47,6 +49,20 @@ pub(super) async fn reword(call: &Call, fact: &mut Fact, gates: Option<&mut Stag
         reword_gates(&wording, gates);
     }
     Ok(Some(wording))
+}
+
+/// Has the explanation of `stage` name its wanted and its active vector by their versions, where it has their ids.
+pub(super) fn name_versions(explanation: &mut Fact, stage: &Stage) {
+    fn replace(fact: &mut Fact, id: &str, version: &str) {
+        fact.text = fact.text.replace(id, version);
+        fact.facts.iter_mut().for_each(|below| replace(below, id, version));
+    }
+    let wanted = explanation.about("wanted").find_map(|fact| fact.details.get("id")?.as_str());
+    let wanted = wanted.map(|id| (id.to_owned(), &stage.spec.vector));
+    let active = stage.active().map(|it| (vector_id(&stage.name_any(), &it.vector, it.stage_generation), &it.vector));
+    for (id, vector) in wanted.into_iter().chain(active) {
+        replace(explanation, &format!("vector {id}"), &format!("vector {}", version_in(stage, vector)));
+    }
 }
 
 fn reword_gates(wording: &Wording, gates: &mut StageGates) {

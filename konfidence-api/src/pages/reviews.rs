@@ -2,18 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::project::versions::{Review, Run};
+use konfidence_sdk::project::versions::{Review, Run, VersionTable};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk_core::release::versions::abbreviated;
 use konfidence_sdk_git::project::internal::{LandscapeStage, review};
 use maud::{Markup, html};
+use serde_json::Value;
 
-use super::dialog::{Dialog, effects, note};
+use super::apps;
+use super::dialog::{Dialog, choices, effects, note, outlook};
 use super::links::vector_page;
-use super::parts::{BLOCKED, DONE, FAILED, NOTE, WAITING};
+use super::parts::{BLOCKED, DONE, FAILED, NOTE, WAITING, here};
 use super::text::plural;
-use crate::act::{Action, Can, Operation};
+use crate::act::{Action, Can, Operation, Rehearsed};
 use crate::digest::digest;
 use crate::problem::Answer;
 use crate::read::{Call, tag};
@@ -147,40 +149,81 @@ pub(super) fn show(call: &Call, review: &Review) -> Markup {
     }
 }
 
-/// Returns the dialog for the promotions that the URL names. The script sends one approval for each box that is ticked.
-pub(super) async fn several(call: &Call, stages: &[LandscapeStage]) -> Answer<Dialog> {
-    let mut items = Vec::new();
-    for name in call.parameter("of").split(',').take(MAX_REVIEWED) {
-        let Some(promotion) = call.service.store.get(&Key::<VectorPromotion>::new(&*call.project, name)).await? else {
-            continue;
-        };
-        let action = Action::new(Operation::Approve(String::new()), &call.project, name);
-        let can = action.can(call).await?;
-        items.extend(of(call, stages, &promotion).map(|review| (review, action, tag(&*promotion), can)));
-    }
-    let Some((_, first, ..)) = items.first() else { return Ok(Dialog::gone("what you wanted to review")) };
-    let body = html! {
-        @for (review, action, tag, can) in &items {
-            @let by_version = approval(call, stages, review);
-            // With this key, a tick does not survive a new warning.
-            section.reviewed data-key={ (tag) (review.version) (review.warnings.len()) (can.allowed) } {
-                label.row.choice {
-                    input type="checkbox" name="each.promotion" value=(by_version.as_ref().unwrap_or(action).path())
-                        data-etag=(tag) data-version=[by_version.is_some().then_some(&review.version)]
-                        checked[can.allowed && review.warnings.is_empty()] disabled[!can.allowed];
-                    b { (review.app) " to " (review.stage) }
-                }
-                @if let Some(why) = &can.because { p.dim { (super::text::sentence(why)) } }
-                (changes(review)) (rollback(review)) (warnings(&review.warnings)) (configuration(review)) (runs(&review.runs)) (not_examined(review))
-            }
-        }
-        (note("comment", "Comment", false))
+/// Returns the stages in which releases wait for approval, first to last, each with their number.
+pub(super) fn waiting_stages(table: &VersionTable) -> Vec<(&str, usize)> {
+    let number = |stage: &str| table.decisions.iter().filter(|review| review.stage == stage).count();
+    table.stages.iter().map(|stage| (&**stage, number(stage))).filter(|(_, number)| *number > 0).collect()
+}
+
+/// Returns the dialog for the decisions of `table` in one stage. The script sends one approval for each box that is ticked.
+pub(super) async fn several(call: &Call, stages: &[LandscapeStage], table: &VersionTable) -> Answer<Dialog> {
+    let (waiting, asked) = (waiting_stages(table), call.parameter("in"));
+    let Some(&(stage, _)) = waiting.iter().rfind(|(stage, _)| asked.is_empty() || *stage == asked) else {
+        return Ok(Dialog::gone("what you wanted to review"));
     };
-    let shown = digest(items.iter().map(|(review, _, tag, _)| [&**tag, &review.version].concat()).collect::<String>());
-    let can = first.lacking(call).await?.map_or_else(Can::yes, Can::not);
-    let dialog = Dialog::new(
-        format!("Review {}", plural(items.len(), "release")),
-        "Those with a warning are not ticked. Each still has to pass its gates.",
-    );
-    Ok(dialog.body(body).predicted("Approve the ticked", first, Some(shown), can))
+    let whole = call.cached_project().review_stage(stage, &[]).await?;
+    let is_shown = |review: &&Review| table.decisions.iter().any(|shown| shown.promotion == review.promotion);
+    let offered: Vec<_> = whole.reviews.iter().filter(is_shown).map(|review| (review, None)).collect();
+    let left_out = whole.left_out.iter().map(|it| (&it.review, Some(&*it.reason)));
+    let frozen = apps::promotions_in(&table.rows, |cell| cell.is_frozen);
+    let (mut sections, mut keys) = (Vec::new(), String::new());
+    for (review, reason) in offered.iter().copied().take(MAX_REVIEWED).chain(left_out.take(MAX_REVIEWED)) {
+        let key = Key::<VectorPromotion>::new(&*call.project, &*review.promotion);
+        let Some(promotion) = call.service.store.get(&key).await? else { continue };
+        // The SDK has also read the Stages that this user may not.
+        let Some(review) = of(call, stages, &promotion) else { continue };
+        let is_frozen = frozen.contains(&*review.promotion);
+        let (key, section) = Box::pin(reviewed(call, stages, (&review, &promotion), reason, is_frozen)).await?;
+        keys.push_str(&key);
+        sections.push(section);
+    }
+    let options: Vec<_> = waiting.iter().map(|(stage, number)| (*stage, format!("{stage} ({number})"))).collect();
+    let body = html! {
+        @if options.len() > 1 { (choices(call, &options, stage)) }
+        @for section in &sections { (section) }
+        @if offered.len() > MAX_REVIEWED { p.dim { "Approve these to see " (offered.len() - MAX_REVIEWED) " more." } }
+    };
+    let any = Action::new(Operation::Approve(String::new()), &call.project, "");
+    let can = any.lacking(call).await?.map_or_else(Can::yes, Can::not);
+    let rehearsed = Rehearsed { can, object: Value::Null, effects: Vec::new(), expect: None };
+    let title = format!("Review {} for {stage}", plural(sections.len(), "release"));
+    let dialog =
+        Dialog::new(title, "Those with a warning are not ticked.").body(body).asking(note("comment", "Comment", false));
+    Ok(dialog.rehearsed("Approve the ticked", &any, Some(digest(keys)), rehearsed))
+}
+
+/// Shows one of several with its box, which is disabled if there is a `reason` to leave it out. Also returns a key of what it shows.
+async fn reviewed(
+    call: &Call,
+    stages: &[LandscapeStage],
+    (review, promotion): (&Review, &VectorPromotion),
+    reason: Option<&str>,
+    is_frozen: bool,
+) -> Answer<(String, Markup)> {
+    let by_version = approval(call, stages, review);
+    let version = by_version.is_some().then_some(&review.version);
+    let action =
+        by_version.unwrap_or_else(|| Action::new(Operation::Approve(String::new()), &call.project, &review.promotion));
+    let Rehearsed { can, mut effects, expect, .. } = action.rehearse(call).await?;
+    let because = reason.or(can.because.as_deref());
+    // The box names the target, and the review has the warnings.
+    effects.retain(|effect| because.is_none() && !matches!(effect.topic, "target" | "warning"));
+    let key = format!("{} {} {expect:?}", tag(promotion), review.version);
+    // With this key, a tick does not survive a new warning.
+    let section = html! { section.reviewed data-key={ (key) (review.warnings.len()) (because.is_some()) } {
+        label.row.wrap.choice {
+            input type="checkbox" name="each.promotion" value=(action.path()) data-etag=(tag(promotion)) data-version=[version]
+                data-expect=[&expect] data-name=(review.title) data-because=[because]
+                checked[because.is_none() && review.warnings.is_empty()] disabled[because.is_some()];
+            b { (review.app) " to " (review.stage) }
+            @if is_frozen { (apps::frozen()) }
+        }
+        @if let Some(why) = because { p {
+            b { "Left out: " } (why) ". "
+            @if reason.is_some() { a.text href=(here(call, &[("dialog", "approve"), ("of", &review.promotion)])) data-opens { "Review it alone…" } }
+        } }
+        (changes(review)) (rollback(review)) (warnings(&review.warnings)) (outlook(&effects))
+        (configuration(review)) (runs(&review.runs)) (not_examined(review))
+    } };
+    Ok((key, section))
 }

@@ -104,6 +104,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         (found, _) => found?,
     };
     let mut explanation = call.explain(&*stage).await;
+    origins::name_versions(&mut explanation, &stage);
     let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
     let mut gates = read::gates(call, &call.project, &call.part, &stage).await?;
     let wording = origins::reword(call, &mut explanation, gates.as_mut()).await?;

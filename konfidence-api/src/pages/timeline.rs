@@ -2,6 +2,7 @@
 
 use konfidence_sdk::SignedDuration;
 use konfidence_sdk::project::pushes::Wording;
+use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::types::history::{Release, StageHistory};
 use konfidence_sdk_application::services::Origins;
 use konfidence_sdk_history::{self as history, totals};
@@ -26,6 +27,40 @@ pub(super) fn outcome(releases: &[Release], index: usize) -> (Look, &'static str
     }
 }
 
+/// Shows the release at `index` under `name`, with who has decided what.
+pub(super) fn item(
+    releases: &[Release],
+    index: usize,
+    name: &Markup,
+    origins: &Origins,
+    wording: Option<&Wording>,
+) -> Markup {
+    let (release, (look, word)) = (&releases[index], outcome(releases, index));
+    let (reason, comments) = history::written(release);
+    look.item(&html! {
+        div.row.wrap {
+            (name) b { (word) }
+            @if release.rollback { span.tag { "rollback" } }
+            @if let Some(time) = &release.promoted_at { span.dim { (at(time.0)) } }
+        }
+        p {
+            @if !release.requested_by.is_empty() { "Asked for by " (release.requested_by) ". " }
+            @else if !release.promotion.is_empty() && Versions::in_name(&release.vector).is_none() { "From " (release.promotion) ". " }
+            @if !release.approved_by.is_empty() { "Approved by " (listed(&release.approved_by)) ". " }
+            @if !release.merged_by.is_empty() { "Merged by " (release.merged_by) ". " }
+            @if let Some(time) = &release.served_at { "Served from " (at(time.0)) "." }
+        }
+        @if let Some(push) = origins.provenance(&release.vector, &release.previous) { p { "It was " (super::origins::pushed(&push)) } }
+        @if release.link.starts_with("https://") { p { a href=(release.link) rel="noreferrer" { "Its commit or pull request" } } }
+        @if let Some(reason) = reason { p { b { @if release.requested_by.is_empty() { "Reason" } @else { (release.requested_by) " gave the reason" } } ": " (quoted(reason)) } }
+        @for it in comments { p { b { (it.by) " commented" } ": " (quoted(&it.text)) } }
+        @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
+        @for change in &release.changed_by_hand { p { "It was " (change.to_string()) "." } }
+        @if !release.failure.is_empty() { p { (super::origins::message(wording, &release.failure)) } }
+        @if !release.gap.is_empty() { p { (BLOCKED.line(&html! { "Gap: " (release.gap) "." })) } }
+    })
+}
+
 pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wording: Option<&Wording>) -> Markup {
     let releases = &history.spec.releases;
     let (sums, marks) = (
@@ -46,31 +81,11 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wordi
         &html! {
             dl.figures { @for (name, value) in figures { div { dt.dim.small { (name) } dd { (value.as_deref().unwrap_or("–")) } } } }
             ol.items { @for (index, release) in shown {
-                @let (look, word) = outcome(releases, *index);
-                (look.item(&html! {
-                    div.row.wrap {
-                        @if is_order { (marks.vector(&release.vector)) } @else if release.changes.is_empty() { (vector_link(call, &marks, &release.vector)) }
-                        @else { a href=(vector_page(call, &release.vector)) title=(release.vector) { code { (release.changes) } } }
-                        b { (word) }
-                        @if release.rollback { span.tag { "rollback" } }
-                        @if let Some(time) = &release.promoted_at { span.dim { (at(time.0)) } }
-                    }
-                    p {
-                        @if !release.requested_by.is_empty() { "Asked for by " (release.requested_by) ". " }
-                        @else if !release.promotion.is_empty() { "From " (release.promotion) ". " }
-                        @if !release.approved_by.is_empty() { "Approved by " (listed(&release.approved_by)) ". " }
-                        @if !release.merged_by.is_empty() { "Merged by " (release.merged_by) ". " }
-                        @if let Some(time) = &release.served_at { "Served from " (at(time.0)) "." }
-                    }
-                    @if let Some(push) = origins.provenance(&release.vector, &release.previous) { p { "It was " (super::origins::pushed(&push)) } }
-                    @if release.link.starts_with("https://") { p { a href=(release.link) rel="noreferrer" { "Its commit or pull request" } } }
-                    @if !release.reason.is_empty() { p.comment { (quoted(&release.reason)) } }
-                    @for it in release.comments.iter().filter(|it| it.text != release.reason) { p { b { (it.by) " commented" } ": " (quoted(&it.text)) } }
-                    @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
-                    @for change in &release.changed_by_hand { p { "It was " (change.to_string()) "." } }
-                    @if !release.failure.is_empty() { p { (super::origins::message(wording, &release.failure)) } }
-                    @if !release.gap.is_empty() { p { (BLOCKED.line(&html! { "Gap: " (release.gap) "." })) } }
-                }))
+                @let name = html! {
+                    @if is_order { (marks.vector(&release.vector)) } @else if release.changes.is_empty() { (vector_link(call, &marks, &release.vector)) }
+                    @else { a href=(vector_page(call, &release.vector)) title=(release.vector) { code { (release.changes) } } }
+                };
+                (item(releases, *index, &name, origins, wording))
             } }
             @if !history.spec.lifts.is_empty() { ol.items aria-label="Lifted policies" { @for lift in history.spec.lifts.iter().take(MAX_LIFTS) {
                 (BLOCKED.item(&html! { p { (lift) @if let Some(time) = &lift.time { " " span.dim { (at(time.0)) } } } }))

@@ -7,7 +7,7 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::Seen;
 use konfidence_sdk::project::Place;
 use konfidence_sdk::project::versions::StageState;
-use konfidence_sdk::project::versions::internal::{is_futile, is_of_app, is_through_git};
+use konfidence_sdk::project::versions::internal::{is_futile, is_of_app, is_through_git, version_in};
 use konfidence_sdk::store::{Key, ObjectStore, Query, StoreError};
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk_core::promotion::{
@@ -87,6 +87,11 @@ impl Flow {
             Some(app) => app_page(self.project(), app),
             None => format!("/p/{}/flows/{}", encode(self.project()), encode(&self.name)),
         }
+    }
+
+    /// Returns the version by which its target knows `vector`.
+    pub(crate) fn version(&self, vector: &str) -> String {
+        self.stage(&target_of(&self.config)).map_or_else(|| vector.into(), |stage| version_in(stage, vector))
     }
 
     /// Returns its source and its target.

@@ -57,7 +57,7 @@ impl<T: Send + Sync> Reading<T> {
         Self { known: Some(Err(why)), running: None }
     }
 
-    async fn wait(self) -> Answer<Arc<T>> {
+    pub(crate) async fn wait(self) -> Answer<Arc<T>> {
         let outcome = match self.running {
             Some(running) => running.await,
             None => self.known.unwrap_or_else(|| Err(String::new())),

@@ -66,7 +66,7 @@ struct OpenDecision {
     name: String,
     since: Time,
     waits_for: String,
-    /// `Review` or `Promote`.
+    /// `Review`, `Promote`, `Override` or `Unfreeze`.
     step: &'static str,
     /// The path of the console's dialog for that step.
     page: String,

@@ -20,7 +20,7 @@ async fn look_at(browser: &Browser, packages: &Packages, name: &str) {
     }
 }
 
-/// V40, V43
+/// V40, V43, W150
 #[tokio::test]
 async fn an_approver_reads_the_table_and_approves_several() {
     let Some((browser, packages)) = Browser::start("the table of apps").await.zip(Packages::fetch("the table of apps"))
@@ -48,9 +48,10 @@ async fn an_approver_reads_the_table_and_approves_several() {
     look("review").await;
     browser.click("dialog", "", "Cancel").await;
     browser.click(".title", "", "Review 3").await;
-    browser.sees("dialog", &["<b>coupons</b>"]).await;
+    browser.sees("dialog", &["Review 3 releases for prod", "<b>coupons</b>"]).await;
     look("several").await;
     browser.confirm("Approve").await;
+    browser.sees("#toast", &["postgres"]).await;
     browser.sees("main", &["197 apps are the same", "Review 1 release"]).await;
     browser.fill(".filter input", "service-77").await;
     browser.sees("tr", &["service-77"]).await;
@@ -90,7 +91,8 @@ async fn w137_an_app_is_released_from_its_own_page() {
     decide("Reject").await;
     browser.sees("main", &["rejected by anna"]).await;
     browser.click(".stages", "", "Offer again").await;
-    browser.confirm("Retry").await;
+    browser.sees("dialog h2", &["postgres", "17.2"]).await;
+    browser.confirm("Offer again").await;
     browser.sees(".stages", &["Waits for approval"]).await;
 
     browser.click("nav.side", "", "Versions").await;

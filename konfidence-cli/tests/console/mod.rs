@@ -6,6 +6,7 @@ mod actions;
 mod apps;
 mod bots;
 mod guards;
+mod incident;
 mod live;
 mod pictures;
 mod pipelines;

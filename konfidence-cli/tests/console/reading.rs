@@ -66,6 +66,31 @@ async fn w136_old_releases_are_read_when_they_are_asked_for() {
     assert!(older.contains("/stages/lab/test"), "{older}");
 }
 
+#[tokio::test]
+async fn w131_a_vector_that_does_not_exist_has_no_page() {
+    let project = Project::with_candidates(Server::shared().await, "unheard").await;
+    for (vector, status) in [("menu:1", 200), ("menu:2", 200), ("menu:3", 404), ("registry.example/menu:3", 404)] {
+        let reply = project.api.send("GET", &format!("/p/unheard/vector?name={vector}"), "").await;
+        assert_eq!(reply.status, status, "{vector}");
+        assert_eq!(reply.text().contains(&format!("has no vector {vector}")), status == 404, "{}", reply.text());
+    }
+}
+
+#[tokio::test]
+async fn w152_a_headline_names_the_version() {
+    let api = Server::demo().await;
+    let stages = api.api().get("/projects/bakery/stages").await.ok();
+    let mut named = 0;
+    for stage in stages["items"].as_array().unwrap() {
+        let (name, landscape) = (&stage["object"]["metadata"]["name"], &stage["landscape"]);
+        let (name, landscape) = (name.as_str().unwrap(), landscape.as_str().unwrap());
+        let page = api.api().send("GET", &format!("/p/bakery/stages/{landscape}/{name}"), "").await.text();
+        assert!(!page.contains(&format!("erving vector {name}-")), "{page}");
+        named += usize::from(page.contains("erving vector "));
+    }
+    assert!(named > 0, "{stages}");
+}
+
 /// W29, W49
 #[tokio::test]
 async fn a_stream_reports_changes_and_a_user_has_twelve() {
@@ -132,6 +157,18 @@ async fn w74_w128_a_failed_stage_is_not_green_and_needs_somebody() {
     assert!(flows.contains("Not ready: 2") && !flows.contains("In sync"), "{flows}");
     let home = page("/").await;
     assert!(home.contains("dev in lab") && home.contains("No flour"), "{home}");
+
+    // W148: the later stage comes first, although its name does not.
+    let test = objects("burnt-lab", "stages/test");
+    project.server.kube("PATCH", &test, &json!({"spec": {"vector": "burnt//menu:7.7"}})).await;
+    project.server.kube("PATCH", &format!("{test}/status"), &json!({"status": status})).await;
+    let row = |stage| format!("data-key=\"/p/burnt/stages/lab/{stage}\"");
+    let home =
+        browser::until(async || Some(page("/").await).filter(|it| it.contains(&row("test"))).ok_or_else(String::new))
+            .await;
+    let (_, from_test) = home.split_once(&row("test")).unwrap();
+    let (first, rest) = from_test.split_once("</li>").unwrap();
+    assert!(first.contains("7.7") && rest.contains(&row("dev")), "{home}");
 }
 
 /// L23

@@ -94,6 +94,9 @@ pub struct Cell {
     /// The component's other versions for this stage: first any version that is being released or whose release was
     /// aborted or reverted, then the candidate that is waiting for promotion.
     pub next: Vec<Next>,
+    /// Whether a freeze holds the releases of this component to this stage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_frozen: bool,
 }
 
 /// A version that a [`Cell`] shows next to the current version, because it is waiting, is being released, or was
@@ -154,8 +157,13 @@ pub(super) fn worst(cells: &BTreeMap<String, Cell>) -> State {
 
 /// Returns the cells of a Stage by component, without the candidates that wait.
 pub(super) fn of(stage: &Stage, ledger: &Ledger) -> BTreeMap<String, Cell> {
-    let cell =
-        |version: &str, state| Cell { stage_name: stage.name_any(), version: version.into(), state, next: Vec::new() };
+    let cell = |version: &str, state| Cell {
+        stage_name: stage.name_any(),
+        version: version.into(),
+        state,
+        next: Vec::new(),
+        is_frozen: false,
+    };
     let Some((present, entry)) = ledger.present().zip(ledger.entries.first()) else {
         let asked =
             Versions::in_name(&stage.spec.vector).unwrap_or_else(|| Versions::from_iter([(stage.name_any(), UNREAD)]));

@@ -17,7 +17,7 @@ use super::cells::{self, Cell, Next, State};
 use super::notes::{self, Note};
 use super::{LandscapeStage, Review, decisions, review, rollbacks};
 use crate::kernel::Remedy;
-use crate::policy::{GateState, StageGates};
+use crate::policy::{GateKind, GateState, StageGates};
 use crate::promotion::{FlowOverview, Overview, PromotionOverview, WaitOverview};
 
 /// Maximum number of rows of a table that also shows the apps which are the same in all stages.
@@ -234,6 +234,8 @@ impl Builder<'_> {
                 .extend(texts.iter().map(|text| Note::new(self.project, landscape_stage, &apps, state, text)));
             return cells;
         }
+        let is_frozen = gates.iter().flat_map(|it| &it.gates).any(|it| it.kind == GateKind::Freeze && !it.is_open);
+        cells.values_mut().for_each(|cell| cell.is_frozen = is_frozen);
         texts.extend(gates.into_iter().flat_map(notes::of_policies));
         for flow in self.flows.get(&key).copied().unwrap_or_default() {
             texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));
