@@ -165,8 +165,10 @@ fn publish(folder: &Path, project: &str, vector: &str) {
 fn start_controllers(server: &Server) {
     let choice = Choice { kubeconfig: Some(server.kubeconfig(Role::Admin)), ..Choice::default() };
     let process = konfidence_kube::process::Process::new(Access::find(&choice).unwrap().connect("test").unwrap());
-    let process =
-        Flags::default().assemble(domains::defaults(), &Context::default()).join(process).with(Kratix::default());
+    let process = Flags::default()
+        .assemble(domains::defaults().chain(domains::named("policy")), &Context::default())
+        .join(process)
+        .with(Kratix::default());
     tokio::spawn(async move { process.run(&CancellationToken::new()).await });
 }
 
@@ -221,6 +223,7 @@ async fn declare_projects(folder: &Path) {
          kubectl wait --timeout 2m -A resourcebindings --all --for jsonpath={{.status.lastAppliedVersion}}=v1
          kubectl wait --timeout 2m -A vectorpromotionconfigs --all --for condition=Ready
          {runs}
+         kubectl create serviceaccount baker; kubectl create serviceaccount gatekeeper
          for role in {roles}; do
              kubectl create serviceaccount $role; kubectl create serviceaccount fleet-$role
              kubectl create clusterrolebinding fleet-$role --clusterrole konfidence-$role --serviceaccount default:fleet-$role

@@ -1,12 +1,13 @@
 domains:
   assembly: {enabled: true}
   pipeline: {enabled: true}
+  policy: {enabled: true}
   upgrade: {enabled: true}
 api:
   enabled: true
   behindProxy: true
   oidc: {clientId: konfidence, clientSecret: oidc, scopes: [email, groups], usernameClaim: email, groupsClaim: groups, groupsPrefix: "id:"}
-# Each role has a project of its own, in which its actions are tried. `mill` is that of users who sign in.
+# Each role has a project of its own, in which its actions are tried. `mill` is that of users who sign in, and of the incident.
 projects:
   viewer:
     namespaces: [viewer, viewer-lab]
@@ -22,4 +23,6 @@ projects:
     roles: {admin: [{kind: ServiceAccount, namespace: default, name: admin}]}
   mill:
     namespaces: [mill, mill-lab]
-    roles: {approver: [{kind: Group, name: "id:head-bakers"}]}
+    roles:
+      approver: [{kind: Group, name: "id:head-bakers"}, {kind: ServiceAccount, namespace: default, name: baker}]
+      gatekeeper: [{kind: ServiceAccount, namespace: default, name: gatekeeper}]

@@ -87,7 +87,10 @@ async fn w137_an_app_is_released_from_its_own_page() {
     let outdated = "(form => (form.dataset.fixed = form.dataset.fixed.replace('@', '@x'), form.requestSubmit()))";
     browser.eval(&format!("{outdated}(document.forms.decision)")).await;
     browser.sees("dialog", &["does not match the current review"]).await;
+    browser.fill("#note", "Too early").await;
     browser.click("dialog footer", "", "Reject").await;
+    browser.sees("dialog h2", &["Reject"]).await;
+    assert_eq!(browser.eval("note.value").await, "Too early");
     decide("Reject").await;
     browser.sees("main", &["rejected by anna"]).await;
     browser.click(".stages", "", "Offer again").await;

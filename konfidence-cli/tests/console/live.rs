@@ -11,7 +11,7 @@ const SHOWN: &str = r#"<img/src=x/onerror=alert(1)>"'&amp;\u{202e}txt\u{200b}"#;
 /// A script that returns the number of images, and whether an invisible character has reached the page.
 const TRACES: &str = r"[document.images.length, /[\u202e\u200b]/.test(document.body.innerHTML)]";
 
-/// W54, W56, W62, W64, W65, W66, W67, W70, W80
+/// W54, W56, W62, W64, W65, W66, W67, W70, W80, W142
 #[tokio::test]
 async fn pages_stay_current_and_act_only_on_what_they_showed() {
     let Some(packages) = Packages::fetch("the console in a browser") else { return };
@@ -21,6 +21,7 @@ async fn pages_stay_current_and_act_only_on_what_they_showed() {
     empty_pages_say_what_to_do(&browser, &server, &axe).await;
 
     let project = Project::with_candidates(&server, "bakery").await;
+    a_dialog_adds_no_step_to_back(&browser, &project).await;
     a_refresh_keeps_what_the_user_did(&browser, &project).await;
     a_dialog_stops_when_its_subject_changes(&browser, &project).await;
     hostile_text_stays_text(&browser, &project, &axe).await;
@@ -73,6 +74,15 @@ async fn empty_pages_say_what_to_do(browser: &Browser, server: &Server, axe: &st
     browser.click("#user", "", "Light").await;
     browser.element("[data-theme=light]").await;
     assert_eq!(background().await, "rgb(244, 244, 246)");
+}
+
+async fn a_dialog_adds_no_step_to_back(browser: &Browser, project: &Project<'_>) {
+    browser.open(&project.page("/flows/dev-to-test")).await;
+    let steps = browser.eval("history.length").await;
+    browser.click("li", "#1", "Approve").await;
+    browser.click("dialog footer", "", "Cancel").await;
+    browser.misses("dialog", "").await;
+    assert_eq!(browser.eval("history.length").await, steps);
 }
 
 async fn a_refresh_keeps_what_the_user_did(browser: &Browser, project: &Project<'_>) {

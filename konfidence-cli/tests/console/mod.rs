@@ -5,6 +5,7 @@
 mod actions;
 mod apps;
 mod bots;
+mod dialogs;
 mod guards;
 mod incident;
 mod live;

@@ -27,6 +27,8 @@ impl Tour {
         self.browser.resize(320, 700).await;
         let width = self.browser.eval("document.documentElement.scrollWidth").await;
         assert_eq!(width, 320, "{}", self.browser.location().await);
+        let low = "[...document.querySelectorAll('.button, .tabs a, .choices a')].filter((it) => it.offsetHeight > 0 && it.offsetHeight < 44).map((it) => it.innerText)";
+        assert_eq!(self.browser.eval(low).await, json!([]), "{}", self.browser.location().await);
         self.browser.resize(1440, 900).await;
     }
 
@@ -38,7 +40,7 @@ impl Tour {
     }
 }
 
-/// W17, W63, W69, W71, W74, W75, W76, W77, W79, W107, W121, W122, W123, W124, W125, W126, W127, W131, W132, W133, W134, W135
+/// W17, W63, W69, W71, W74, W75, W76, W77, W79, W107, W121, W122, W123, W124, W125, W126, W127, W131, W132, W133, W134, W135, W142
 #[tokio::test]
 async fn every_page_and_action_of_the_demo_works() {
     let Some(packages) = Packages::fetch("the console in a browser") else { return };
@@ -113,7 +115,7 @@ async fn steering_a_flow(tour: &Tour) {
     browser.sees("dialog", &["allergens 0.9.0 – Removed", "waits for approval"]).await;
     browser.confirm("Promote").await;
     browser.sees("li.item", &["#7", "chosen by anna"]).await;
-    browser.click("#toast", "#7 waits for approval", "Review").await;
+    browser.click("#toast", "Asked for; it waits for approval", "Review").await;
     browser.sees("dialog", &["Approve #7"]).await;
 
     tour.open("/p/bakery/flows/test-to-eu?dialog=promote&of=9.9.9").await;
@@ -145,6 +147,9 @@ async fn stages_templates_and_search(tour: &Tour) {
     tour.audit().await;
     browser.click("main", "", "menu").await;
     browser.sees("main", &["Latest vector", "allergens – 0.9.0 Added", "/bakery/recipes:~2.3"]).await;
+    // A version is shown with no character that the search does not know.
+    let added = "getComputedStyle(document.querySelector('.clock span + span'), '::before').content";
+    assert_eq!(browser.eval(added).await, "none");
     tour.audit().await;
     tour.act("Refresh", "read from their registries now", "Refresh").await;
     let template = tour.server.api().get("/projects/bakery/templates/menu").await.ok();
