@@ -7,6 +7,7 @@
 mod operation;
 mod orders;
 mod outcome;
+mod outlook;
 mod perform;
 mod stages;
 mod store;
@@ -35,7 +36,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub(crate) use self::operation::Operation;
-pub(crate) use self::orders::Stage;
+pub(crate) use self::orders::{Edit, Stage, Upstream};
 pub(crate) use self::outcome::{Done, Explanation, Rehearsed};
 use self::perform::Performer;
 pub(crate) use self::stages::StageOperation;

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
+use konfidence_sdk::project::versions::internal::with_version;
 use konfidence_sdk::project::{Place, ProjectError, Recorded};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
+use konfidence_sdk::types::upgrade::UpgradeRun;
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
 use konfidence_sdk::upgrade::Upgrades;
 use konfidence_sdk::{BoxFuture, json};
@@ -14,6 +16,7 @@ use konfidence_sdk_core::policy::{Verifications, freeze_environment};
 use konfidence_sdk_core::promotion::{Inbox, Snapshot, load};
 use serde_json::Value;
 
+use super::outlook::Subject;
 use super::store::Acting;
 use super::{Action, Done, Operation};
 use crate::read::{Call, flow_tag};
@@ -86,19 +89,25 @@ impl Performer<'_> {
                     );
                     done(&checks.report(&self.key(), report, &self.author()).await?)
                 }
-                Operation::FreezeEnvironment(reason) => done(
-                    &freeze_environment(&self.store, &self.key(), reason.as_deref().map(|it| (user, it, None))).await?,
-                ),
+                Operation::FreezeEnvironment(reason) => {
+                    let freeze = reason.as_deref().map(|it| (user, it, None));
+                    let (frozen, warning) =
+                        freeze_environment(&self.store, &self.key(), freeze, self.call.now()).await?;
+                    Done { warnings: Vec::from_iter(warning), ..done(&frozen) }
+                }
                 Operation::Reject(reason) => {
                     let rejected = self.project().reject(&self.action.name, &self.request(reason)).await;
                     self.once(rejected.map_err(Into::into), |status| Some(&status.rejection.as_ref()?.rejected_by))
                         .await?
                 }
-                Operation::Retry => done(&self.project().retry(&self.action.name, &self.request("")).await?),
-                Operation::Promote(text, reason) => {
-                    done(&self.project().promote(&self.action.name, text, &self.request(reason)).await?)
+                Operation::Retry => {
+                    self.created(&self.project().retry(&self.action.name, &self.request("")).await?).await
                 }
-                Operation::Release => recorded(self.project().release(&self.action.name, &self.request("")).await?),
+                Operation::Promote(text, reason) => Box::pin(self.promote(text, reason)).await?,
+                Operation::Release => {
+                    let released = recorded(self.project().release(&self.action.name, &self.request("")).await?);
+                    self.foresee(released, Subject::Flow(&self.action.name), &[]).await
+                }
                 Operation::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,
                 Operation::Refresh => {
                     done(&assembly::refresh(&self.store, &self.key(), self.call.now()).await?.template)
@@ -116,7 +125,9 @@ impl Performer<'_> {
                 Operation::SuspendPlan(true) => edited(&self.upgrades().suspend_plan(&self.key()).await?),
                 Operation::SuspendPlan(false) => edited(&self.upgrades().resume_plan(&self.key()).await?),
                 Operation::SuspendRun(true) => edited(&self.upgrades().suspend_run(&self.key()).await?),
-                Operation::SuspendRun(false) => edited(&self.upgrades().resume_run(&self.key()).await?),
+                Operation::SuspendRun(false) => {
+                    self.steered(&self.upgrades().resume_run(&self.key()).await?, None).await
+                }
                 Operation::Cancel => edited(&self.upgrades().cancel_run(&self.key()).await?),
                 Operation::Skip { resource, undo: false } => {
                     edited(&self.upgrades().skip(&self.key(), resource).await?)
@@ -164,7 +175,12 @@ impl Performer<'_> {
 
     /// Finds the promotion and approves it by its name, so that a repetition gets the same answer on both routes.
     async fn approve_version(&self, landscape: &str, version: &str, comment: &str) -> Performed {
-        let review = match self.project().candidate(Place { landscape, name: &self.action.name }, version).await {
+        let (project, place) = (self.project(), Place { landscape, name: &self.action.name });
+        let review = match project.candidate(place, version).await {
+            // The code covers the Stages that the user may read, and the cache has all. So only the real approval checks it.
+            Err(changed @ ProjectError::ReviewChanged { .. }) if self.store.is_rehearsal() => {
+                with_version(project.candidates(place).await?, version).into_iter().next().ok_or(changed)?
+            }
             // Clients know a missing Landscape by the code of any missing object.
             Err(ProjectError::UnknownLandscape { landscape, .. }) => {
                 return Err(StoreError::NotFound { object: ObjectRef::named(&landscape) }.into());
@@ -189,7 +205,10 @@ impl Performer<'_> {
             }
         }
         let (project, name, request) = (self.project(), key.name(), self.request(""));
-        Ok(recorded(if wanted { project.suspend(name, &request).await } else { project.resume(name, &request).await }?))
+        if wanted {
+            return Ok(recorded(project.suspend(name, &request).await?));
+        }
+        Ok(self.foresee(recorded(project.resume(name, &request).await?), Subject::Flow(name), &[]).await)
     }
 
     async fn approve_group(&self, group: &str, comment: Option<&str>) -> Performed {
@@ -200,7 +219,18 @@ impl Performer<'_> {
                 let message = format!("group {group:?} is already approved by {}: that approval stays", first.approver);
                 Err(Refused { code: "AlreadyApproved", message }.into())
             }
-            _ => Ok(edited(&run)),
+            _ => Ok(self.steered(&run, Some(group)).await),
         }
+    }
+
+    /// Returns the result of an edit of a run, with what happens next to it or to `group`.
+    async fn steered(&self, run: &Edited<UpgradeRun>, group: Option<&str>) -> Done<Value> {
+        // The store of `afterwards` would not read the run's snapshot.
+        let upgrades = match (self.store.is_rehearsal(), self.store.is_dry()) {
+            (true, _) => self.upgrades(),
+            (false, true) => return edited(run),
+            (false, false) => self.call.upgrades(),
+        };
+        edited(run).with(Box::pin(upgrades.outlook(&run.object, group)).await)
     }
 }

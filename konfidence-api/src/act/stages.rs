@@ -1,26 +1,61 @@
 //! The operations on a Stage: its gates, its rollout, and its rollback. Their bodies name what the user has decided on.
 
-use konfidence_sdk::project::{Place, Project, ProjectError, Request};
+use std::sync::Arc;
+
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::{Endorsed, Place, Project, ProjectError, Request};
 use konfidence_sdk::types::policy::{Author, GateRecord, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
 use serde_json::Value;
 
 use super::Done;
+use super::outlook::{Subject, consent};
 use super::perform::{Performed, Performer, Refused, done, recorded};
 use super::store::Acting;
 use crate::auth::{Resource, Right};
 use crate::read::flow_tag;
 
 pub(crate) enum StageOperation {
-    Freeze { reason: String, whole_landscape: bool },
-    Unfreeze { whole_landscape: bool },
-    Override { promotion: Option<String>, gates: Vec<String>, reason: String, duration: Option<GoDuration> },
-    Report { name: String, vector: String, passed: bool, comment: String },
-    Pause { reason: String },
-    Continue { attempt: String, comment: String },
-    Abort { vector: Option<String>, reason: String },
-    Retry { vector: String },
-    RollBack { from: String, to: Option<String>, reason: String },
+    Freeze {
+        reason: String,
+        whole_landscape: bool,
+    },
+    Unfreeze {
+        whole_landscape: bool,
+    },
+    Override {
+        promotion: Option<String>,
+        vector: Option<String>,
+        gates: Vec<String>,
+        reason: String,
+        duration: Option<GoDuration>,
+    },
+    Report {
+        name: String,
+        vector: String,
+        passed: bool,
+        comment: String,
+    },
+    Pause {
+        vector: Option<String>,
+        reason: String,
+    },
+    Continue {
+        attempt: String,
+        comment: String,
+    },
+    Abort {
+        vector: Option<String>,
+        reason: String,
+    },
+    Retry {
+        vector: String,
+    },
+    RollBack {
+        from: String,
+        to: Option<String>,
+        reason: String,
+    },
 }
 
 impl StageOperation {
@@ -60,7 +95,7 @@ impl StageOperation {
         match self {
             Self::Freeze { reason, .. }
             | Self::Override { reason, .. }
-            | Self::Pause { reason }
+            | Self::Pause { reason, .. }
             | Self::Abort { reason, .. }
             | Self::RollBack { reason, .. } => Some(("reason", reason)),
             Self::Continue { comment, .. } => Some(("comment", comment)),
@@ -88,53 +123,103 @@ impl Performer<'_> {
     }
 
     pub(super) async fn approve(&self, request: Request) -> Performed {
-        let is_dry = self.store.is_dry();
-        match self.project().approve(&self.action.name, &request.dry_run(is_dry)).await {
-            // A page asks whether the user could approve before there is a comment.
-            Err(ProjectError::ConsentRequired { .. }) if is_dry => Ok(Done::of(Value::Null)),
+        let (project, name, is_dry) = (self.project(), &self.action.name, self.store.is_dry());
+        // The SDK's own dry run would hide its writes from the outlook of a rehearsal.
+        let request = request.dry_run(is_dry && !self.store.is_rehearsal());
+        let (mut approved, mut warning) = (project.approve(name, &request).await, None);
+        // A page asks what the approval would do before there is a comment.
+        if let Err(ProjectError::ConsentRequired { names, message, .. }) = &approved
+            && is_dry
+        {
+            if !self.store.is_rehearsal() {
+                return Ok(Done::of(Value::Null));
+            }
+            warning = Some(consent(names, message));
+            let consenting = request.consenting_to(names);
+            // The warning has the risks.
+            approved = project.approve(name, &consenting).await.map(|mut endorsed| {
+                endorsed.warnings.clear();
+                endorsed
+            });
+        }
+        match approved {
             Ok(endorsed) if !endorsed.changed && is_dry => {
                 Err(Refused { code: "AlreadyVoted", message: "you have voted for it already".into() }.into())
             }
-            Ok(endorsed) => {
-                Ok(Done { repeated: !endorsed.changed, warnings: endorsed.warnings, ..done(&endorsed.promotion) })
-            }
+            Ok(endorsed) => Ok(self.endorsed(endorsed).await.with(Ok::<_, ProjectError>(Vec::from_iter(warning)))),
             Err(refusal) => self.once(Err(refusal.into()), |status| Some(&status.approval.as_ref()?.approved_by)).await,
         }
     }
 
+    pub(super) async fn promote(&self, vector: &str, reason: &str) -> Performed {
+        let (project, name, request) = (self.project(), &self.action.name, self.request(reason));
+        match project.promote(name, vector, &request).await {
+            Err(ProjectError::ConsentRequired { names, message, .. }) if self.store.is_rehearsal() => {
+                let promotion = project.promote(name, vector, &request.consenting_to(&names)).await?;
+                Ok(self.created(&promotion).await.with(Ok::<_, ProjectError>(vec![consent(&names, &message)])))
+            }
+            promoted => Ok(self.created(&promoted?).await),
+        }
+    }
+
+    pub(super) async fn created(&self, promotion: &Arc<VectorPromotion>) -> Done<Value> {
+        Box::pin(self.foresee(done(promotion), Subject::Promotion(&promotion.name_any()), &[])).await
+    }
+
+    async fn endorsed(&self, endorsed: Endorsed) -> Done<Value> {
+        let Endorsed { promotion, changed, uncounted, overridden, mut warnings, .. } = endorsed;
+        warnings.extend(uncounted);
+        let done = Done { repeated: !changed, warnings, ..done(&promotion) };
+        Box::pin(self.foresee(done, Subject::Promotion(&promotion.name_any()), &overridden)).await
+    }
+
     pub(super) async fn on_stage(&self, landscape: &str, operation: &StageOperation) -> Performed {
         let (project, place) = (self.project(), Place { landscape, name: &self.action.name });
-        Ok(match operation {
+        let about = |vector: &Option<String>, comment| vector.iter().fold(self.request(comment), Request::reviewed);
+        let (done, subject) = match operation {
             StageOperation::Freeze { reason, whole_landscape: true } => {
-                recorded(project.freeze_landscape(landscape, &self.request(reason)).await?)
+                return Ok(recorded(project.freeze_landscape(landscape, &self.request(reason)).await?));
             }
-            StageOperation::Freeze { reason, .. } => recorded(project.freeze(place, &self.request(reason)).await?),
-            StageOperation::Unfreeze { whole_landscape: true } => {
-                recorded(project.unfreeze_landscape(landscape, &self.request("")).await?)
+            StageOperation::Freeze { reason, .. } => {
+                return Ok(recorded(project.freeze(place, &self.request(reason)).await?));
             }
-            StageOperation::Unfreeze { .. } => recorded(project.unfreeze(place, &self.request("")).await?),
-            StageOperation::Override { promotion, gates, reason, duration } => {
-                let request = duration.iter().copied().fold(self.request(reason), Request::lasting);
-                recorded(project.override_gates(place, promotion.as_deref(), gates, &request).await?)
+            StageOperation::Unfreeze { whole_landscape } => {
+                // The effects name the releases, so the warnings need not.
+                let (request, name) = (self.request("").prediction(true), (!whole_landscape).then_some(place.name));
+                let ended = match name {
+                    Some(_) => project.unfreeze(place, &request).await?,
+                    None => project.unfreeze_landscape(landscape, &request).await?,
+                };
+                let policy = ended.object.clone();
+                return Ok(self.foresee(recorded(ended), Subject::Unfrozen(&policy, landscape, name), &[]).await);
+            }
+            StageOperation::Override { promotion, vector, gates, reason, duration } => {
+                let request = duration.iter().copied().fold(about(vector, reason), Request::lasting);
+                let record = project.override_gates(place, promotion.as_deref(), gates, &request).await?;
+                let subject = promotion.as_deref().map_or(Subject::Rollout(place), Subject::Promotion);
+                return Ok(self.foresee(recorded(record), subject, gates).await);
             }
             StageOperation::Report { name, vector, passed, comment } => {
-                recorded(project.report(place, name, vector, *passed, &self.request(comment)).await?)
-            }
-            StageOperation::Pause { reason } => recorded(project.pause_rollout(place, &self.request(reason)).await?),
-            StageOperation::Continue { attempt, comment } => {
-                recorded(project.continue_rollout(place, Some(attempt), &self.request(comment)).await?)
-            }
-            StageOperation::Abort { vector, reason } => {
-                let request = vector.iter().fold(self.request(reason), Request::reviewed);
-                recorded(project.abort(place, &request).await?)
-            }
-            StageOperation::Retry { vector } => {
-                done(&project.retry_stage(place, &self.request("").reviewed(vector)).await?)
+                return Ok(recorded(project.report(place, name, vector, *passed, &self.request(comment)).await?));
             }
             StageOperation::RollBack { from, to, reason } => {
                 let endorsed = project.roll_back(place, to.as_deref(), &self.request(reason).reviewed(from)).await?;
-                Done { warnings: endorsed.warnings, ..done(&endorsed.promotion) }
+                return Ok(self.endorsed(endorsed).await);
             }
-        })
+            StageOperation::Pause { vector, reason } => {
+                (recorded(project.pause_rollout(place, &about(vector, reason)).await?), Subject::Stopped(place))
+            }
+            StageOperation::Continue { attempt, comment } => {
+                let record = project.continue_rollout(place, Some(attempt), &self.request(comment)).await?;
+                (recorded(record), Subject::Rollout(place))
+            }
+            StageOperation::Abort { vector, reason } => {
+                (recorded(project.abort(place, &about(vector, reason)).await?), Subject::Stopped(place))
+            }
+            StageOperation::Retry { vector } => {
+                (done(&project.retry_stage(place, &self.request("").reviewed(vector)).await?), Subject::Retried(place))
+            }
+        };
+        Ok(self.foresee(done, subject, &[]).await)
     }
 }

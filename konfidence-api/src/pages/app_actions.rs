@@ -1,35 +1,28 @@
 //! The actions on an app's page. They open the dialogs of its Stages and flows there; the parameter `for` names the stage.
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::policy::StageGates;
-use konfidence_sdk::project::versions::internal::is_read_only;
+use konfidence_sdk::project::Place;
+use konfidence_sdk::project::versions::internal::{is_read_only, version_in};
 use konfidence_sdk::store::Key;
-use konfidence_sdk::types::VectorPromotion;
-use konfidence_sdk_git::project::internal::LandscapeStage;
-use konfidence_sdk_git::project::internal::flow_of;
+use konfidence_sdk::types::{Stage, VectorPromotion};
+use konfidence_sdk_git::project::internal::{LandscapeStage, flow_of};
 use maud::Markup;
 
 use super::dialog::Dialog;
 use super::parts::{Opener, here};
-use super::{apps, flow_dialogs, stage_dialogs};
+use super::stage_dialogs::{self, action, any_freeze, any_override, any_rollback, steering};
+use super::{apps, flow_dialogs};
+use crate::act::{Action, Operation, StageOperation};
 use crate::problem::Answer;
 use crate::read::{self, Area, Call, Flow};
 
-/// A button, with the parameters of its dialog.
-#[derive(Default)]
-struct Offer {
-    label: String,
-    dialog: &'static str,
-    /// The promotion.
-    of: String,
-    /// The gate, or the extent of a freeze.
-    part: String,
-}
-
-impl Offer {
-    fn new(label: &str, dialog: &'static str) -> Self {
-        Self { label: label.into(), dialog, ..Self::default() }
-    }
+/// Returns the button that opens `dialog` for `action`. `about` has the parameters `of`, `in` and `for`.
+async fn button(call: &Call, label: &str, dialog: &str, about: [&str; 3], action: Action) -> Answer<Markup> {
+    let href = here(call, &[("dialog", dialog), ("of", about[0]), ("in", about[1]), ("for", about[2])]);
+    Ok(Opener { label, href, style: "", picture: None }.show(&Box::pin(action.can(call)).await?))
 }
 
 /// Returns the buttons for what can be done in `stage` now.
@@ -37,61 +30,77 @@ pub(super) async fn buttons(call: &Call, stage: &LandscapeStage) -> Answer<Vec<M
     if is_read_only(&stage.stage) {
         return Ok(Vec::new());
     }
-    let mut offers = vec![Offer::new("Roll back", "rollback")];
-    if let Some(gates) = read::gates(call, &call.project, &stage.landscape, &stage.stage).await? {
-        offers.extend(of_gates(&gates));
+    let (landscape, call) = (&*stage.landscape, &Call { part: stage.landscape.clone(), ..call.clone() });
+    let gates = read::gates(call, &call.project, landscape, &stage.stage).await?;
+    let freezes = gates.as_ref().map(stage_dialogs::freezes).unwrap_or_default();
+    let mut offers = vec![("Roll back", "rollback", "", any_rollback(&stage.stage))];
+    if let Some(first) = freezes.first() {
+        offers.push((
+            "Unfreeze",
+            "unfreeze",
+            first,
+            StageOperation::Unfreeze { whole_landscape: *first == "landscape" },
+        ));
     }
-    if call.service.serves(Area::Policy) && offers.iter().all(|offer| offer.dialog != "unfreeze") {
-        offers.push(Offer::new("Freeze", "freeze"));
+    if call.service.serves(Area::Policy) && !freezes.contains(&"stage") {
+        offers.push(("Freeze", "freeze", "", any_freeze(false)));
     }
-    offers.extend(flow_to(call, stage).await?.iter().flat_map(of_flow));
-
+    if let Some(rollout) = gates.as_ref().and_then(|gates| gates.rollout.as_ref()) {
+        let all = [
+            ("Retry", "retry", rollout.is_aborted),
+            ("Continue", "continue", rollout.awaits_approval),
+            ("Abort", "abort", rollout.failure.is_none() && !rollout.is_watched),
+        ];
+        offers.extend(
+            all.into_iter().filter(|it| it.2).map(|(label, name, _)| (label, name, "", steering(name, rollout))),
+        );
+    }
     let mut buttons = Vec::new();
-    for Offer { label, dialog, of, part } in offers {
-        let parameters = [("dialog", dialog), ("of", &of), ("in", &part), ("for", &stage.landscape)];
-        let with_dialog =
-            Call { parameters: parameters.map(|(name, value)| (name.into(), value.into())).into(), ..call.clone() };
-        let opener = Opener { label: &label, href: here(call, &parameters), style: "", picture: None };
-        // The dialog knows whether its action is possible, and why not.
-        buttons.extend(Box::pin(dialog_in(&with_dialog, stage)).await?.map(|dialog| opener.show(&dialog.can())));
+    for (label, dialog, part, operation) in offers {
+        buttons.push(button(call, label, dialog, ["", part, landscape], action(call, operation)).await?);
+    }
+    buttons.extend(overrides(call, &stage.stage, gates.as_ref(), landscape).await?);
+    for (label, dialog, of, action) in flow_to(call, stage).await?.as_ref().map(of_flow).unwrap_or_default() {
+        buttons.push(button(call, label, dialog, [&of, "", landscape], action).await?);
     }
     Ok(buttons)
 }
 
-fn of_gates(gates: &StageGates) -> Vec<Offer> {
-    let mut offers = Vec::new();
-    if let Some(frozen) =
-        gates.gates.iter().filter(|gate| !gate.is_open).find_map(|gate| gate.frozen_target(&gates.stage))
+/// Returns a button for each gate that holds the first of the held promotions (W144). `column` is the parameter `for`.
+pub(super) async fn overrides(
+    call: &Call,
+    stage: &Stage,
+    gates: Option<&StageGates>,
+    column: &str,
+) -> Answer<Vec<Markup>> {
+    let mut buttons = Vec::new();
+    if gates.is_some_and(|gates| !gates.promotions.is_empty() || !gates.uncommitted.is_empty())
+        && let Some(held) = call.cached_project().held(Place { landscape: &call.part, name: &call.name }).await?.first()
     {
-        let part = if frozen.stages.is_empty() { "landscape" } else { "" };
-        offers.push(Offer { part: part.into(), ..Offer::new("Unfreeze", "unfreeze") });
+        let closed = held.gates.iter().filter(|gate| !gate.passes());
+        let closed: BTreeSet<_> = closed.map(|gate| &*gate.name).collect();
+        for gate in closed {
+            let label = format!("Override {gate} for {}", version_in(stage, &held.vector));
+            let action = action(call, any_override(&held.name, &held.vector, gate));
+            buttons.push(button(call, &label, "override", [&held.name, gate, column], action).await?);
+        }
     }
-    if let Some(rollout) = &gates.rollout {
-        offers.extend(rollout.is_aborted.then(|| Offer::new("Retry", "retry")));
-        offers.extend(rollout.awaits_approval.then(|| Offer::new("Continue", "continue")));
-        offers.extend((rollout.failure.is_none() && !rollout.is_watched).then(|| Offer::new("Abort", "abort")));
-    }
-    if let Some(newest) = gates.promotions.first() {
-        offers.extend(newest.gates.iter().filter(|gate| !gate.passes()).map(|gate| Offer {
-            label: format!("Override {}", gate.name),
-            dialog: "override",
-            of: newest.name.clone(),
-            part: gate.name.clone(),
-        }));
-    }
-    offers
+    Ok(buttons)
 }
 
-fn of_flow(flow: &Flow) -> Vec<Offer> {
-    let mut offers = Vec::new();
-    offers.extend((flow.config.spec.suspend == Some(true)).then(|| Offer::new("Resume", "resume")));
+/// Returns the label, the dialog, the promotion and the action of each button.
+fn of_flow(flow: &Flow) -> Vec<(&'static str, &'static str, String, Action)> {
+    let (mut offers, action) = (Vec::new(), |operation, name: &str| Action::new(operation, flow.project(), name));
+    if flow.config.spec.suspend == Some(true) {
+        offers.push(("Resume", "resume", String::new(), action(Operation::SuspendFlow(false), &flow.name)));
+    }
     if flow.summary.hold.is_some() && flow.summary.source_vector != flow.summary.target_vector {
-        offers.push(Offer::new("Release the hold", "release"));
+        offers.push(("Release the hold", "release", String::new(), action(Operation::Release, &flow.name)));
     }
     if let Some(newest) = flow.promotions().first()
         && newest.status.as_ref().is_some_and(|status| status.rejection.is_some())
     {
-        offers.push(Offer { of: newest.name_any(), ..Offer::new("Offer again", "retry") });
+        offers.push(("Offer again", "retry", newest.name_any(), action(Operation::Retry, &newest.name_any())));
     }
     offers
 }

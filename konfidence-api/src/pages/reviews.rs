@@ -55,17 +55,6 @@ pub(super) fn approval(call: &Call, stages: &[LandscapeStage], review: &Review) 
     is_recorded(stages, &review.vector).then(|| Action::new(operation, &call.project, &review.app))
 }
 
-pub(super) fn rejection(review: &Review) -> Dialog {
-    let title = format!("Reject {} for {}", review.title, review.stage);
-    Dialog::new(title, "Everyone in the project sees the reason.").body(html! {
-        (effects([
-            (FAILED, html! { b { (review.stage) } " keeps the version that it has." }),
-            (NOTE, html! { "This version is offered again only if someone retries it. Newer versions are offered as usual." }),
-        ]))
-        (note("reason", "Reason", true))
-    })
-}
-
 pub(super) fn question(review: &Review) -> String {
     format!("Approve {} for {}", review.title, review.stage)
 }

@@ -1,24 +1,24 @@
-//! The dialogs of a Stage. Each sends what it has shown, and stops offering its action when that changes (W64).
+//! The dialogs of a Stage. Each shows the dry run of what it sends (W143).
 
-use konfidence_sdk::policy::{RolloutState, StageGates};
-use konfidence_sdk::project::versions::internal::is_of_app;
+use konfidence_sdk::policy::{GateState, RolloutState, StageGates};
+use konfidence_sdk::project::versions::internal::{is_of_app, version_in};
 use konfidence_sdk::types::Stage;
+use konfidence_sdk::types::policy::PolicyTarget;
 use konfidence_sdk_core::marks::rollbacks::in_git;
-use maud::{Markup, html};
-use serde_json::{Value, json};
+use maud::html;
+use serde_json::json;
 
-use super::dialog::{Dialog, effects, note};
+use super::dialog::{Dialog, choices, note};
 use super::differences::Differences;
 use super::findings::Consent;
-use super::parts::{BLOCKED, NEXT, NOTE, PAUSED};
+use super::parts::PAUSED;
 use super::text::{Marks, reference};
 use super::{policies, rollout};
 use crate::act::{Action, StageOperation};
-use crate::digest::digest;
 use crate::problem::Answer;
-use crate::read::Call;
+use crate::read::{Call, stage_title};
 
-/// What predictions have in place of the user's reason.
+/// What dry runs have in place of the user's reason.
 const ANY: &str = "any";
 
 pub(super) fn action(call: &Call, operation: StageOperation) -> Action {
@@ -29,143 +29,122 @@ pub(super) fn any_rollback(stage: &Stage) -> StageOperation {
     StageOperation::RollBack { from: stage.spec.vector.clone(), to: None, reason: ANY.into() }
 }
 
-pub(super) fn any_freeze() -> StageOperation {
-    StageOperation::Freeze { reason: ANY.into(), whole_landscape: false }
+pub(super) fn any_freeze(whole_landscape: bool) -> StageOperation {
+    StageOperation::Freeze { reason: ANY.into(), whole_landscape }
 }
 
-async fn asking(
-    call: &Call,
-    (label, lead): (&str, &str),
-    operation: StageOperation,
-    fixed: Value,
-    body: Markup,
-) -> Answer<Dialog> {
-    let dialog = Dialog::new(format!("{label} {}", crate::read::stage_title(&call.part, &call.name)), lead).body(body);
-    Ok(dialog.sending(call, label, &action(call, operation), Some(digest(fixed.to_string()))).await?.fixed(fixed))
+/// Without the name of a `promotion`, the override is for the Stage's own vector.
+pub(super) fn any_override(promotion: &str, vector: &str, gate: &str) -> StageOperation {
+    let (promotion, vector) = (Some(promotion.to_owned()).filter(|name| !name.is_empty()), Some(vector.to_owned()));
+    StageOperation::Override { promotion, vector, gates: vec![gate.into()], reason: ANY.into(), duration: None }
+}
+
+/// Returns the operation of the dialog `name` of a rollout.
+pub(super) fn steering(name: &str, rollout: &RolloutState) -> StageOperation {
+    let (vector, reason) = (rollout.vector.clone(), ANY.into());
+    match name {
+        "continue" => StageOperation::Continue { attempt: rollout.attempt.clone(), comment: String::new() },
+        "pause" => StageOperation::Pause { vector: Some(vector), reason },
+        "abort" => StageOperation::Abort { vector: Some(vector), reason },
+        _ => StageOperation::Retry { vector },
+    }
+}
+
+/// Returns the value of the parameter `in` for the freeze of `target`.
+pub(super) fn extent(target: &PolicyTarget) -> &'static str {
+    if target.stages.is_empty() { "landscape" } else { "stage" }
+}
+
+/// Returns the extent of each emergency stop that holds a Stage, its own first.
+pub(super) fn freezes(gates: &StageGates) -> Vec<&'static str> {
+    let closed = gates.gates.iter().filter(|gate| !gate.is_open);
+    let found: Vec<_> = closed.filter_map(|gate| Some(extent(&gate.frozen_target(&gates.stage)?))).collect();
+    ["stage", "landscape"].into_iter().filter(|extent| found.contains(extent)).collect()
 }
 
 pub(super) async fn dialog(call: &Call, stage: &Stage, gates: Option<&StageGates>) -> Answer<Option<Dialog>> {
-    let (reason, (of, part)) = (note("reason", "Reason", true), (call.parameter("of"), call.parameter("in")));
     Ok(Some(match (call.parameter("dialog"), gates, gates.and_then(|gates| gates.rollout.as_ref())) {
         ("rollback", ..) => roll_back(call, stage).await?,
-        ("freeze", ..) => {
-            let body = html! {
-                (effects([
-                    (PAUSED, html! { b { "No promotion starts" } ", and no new vector gets its first traffic." }),
-                    (NOTE, html! { "A rollout that has traffic goes on. Abort it if it must not." }),
-                ]))
-                label.row.choice { input type="checkbox" name="wholeLandscape"; (if is_of_app(stage) { "All apps in " } else { "All Stages of " }) (call.part) }
-                (reason)
-            };
-            asking(call, ("Freeze", "It lasts until a gatekeeper unfreezes it."), any_freeze(), json!({}), body).await?
-        }
-        ("unfreeze", ..) => {
-            let whole_landscape = !part.is_empty();
-            let lead = if whole_landscape {
-                "This ends the stop of the whole landscape."
-            } else {
-                "This ends the emergency stop."
-            };
-            let body = effects([(
-                NEXT,
-                html! { "The newest promotion whose other gates are open " b { "starts at once" } "." },
-            )]);
-            asking(
-                call,
-                ("Unfreeze", lead),
-                StageOperation::Unfreeze { whole_landscape },
-                json!({"wholeLandscape": whole_landscape}),
-                body,
-            )
-            .await?
-        }
-        ("override", Some(gates), _) => {
-            let promotion = gates.promotions.iter().find(|promotion| promotion.name == of);
-            let (vector, all) =
-                promotion.map_or((&stage.spec.vector, &gates.holding_traffic), |it| (&it.vector, &it.gates));
-            let body = html! {
-                section { h3 { "Vector" } (reference(vector)) (policies::list(all, None, call.now())) }
-                (effects([(BLOCKED, html! { "For one hour this vector " b { "passes the gate " (part) } ", although that is closed." })]))
-                (reason)
-            };
-            let (promotion, gates) = (Some(of.to_owned()).filter(|name| !name.is_empty()), vec![part.to_owned()]);
-            let fixed = json!({"promotion": promotion, "gates": gates});
-            let operation = StageOperation::Override { promotion, gates, reason: ANY.into(), duration: None };
-            asking(call, ("Override", "An override is recorded, and raises an alert."), operation, fixed, body).await?
-        }
+        ("freeze", ..) => freeze(call, stage, "Freeze", &["stage", "landscape"]).await?,
+        ("unfreeze", ..) => freeze(call, stage, "Unfreeze", &gates.map(freezes).unwrap_or_default()).await?,
+        ("override", Some(gates), _) => override_gate(call, stage, gates).await?,
         (name @ ("pause" | "continue" | "abort" | "retry"), _, Some(rollout)) => steer(call, name, rollout).await?,
         ("pause" | "continue" | "abort" | "retry", ..) => Dialog::gone("this rollout"),
         _ => return Ok(None),
     }))
 }
 
+/// Returns the dialog that begins or ends a freeze, with a choice among `extents`. The first is the default (W145).
+async fn freeze(call: &Call, stage: &Stage, label: &str, extents: &[&str]) -> Answer<Dialog> {
+    let chosen = Some(call.parameter("in")).filter(|it| !it.is_empty()).or(extents.first().copied()).unwrap_or("stage");
+    let place = |extent: &str| match extent {
+        "landscape" => format!("all {} in {}", if is_of_app(stage) { "apps" } else { "Stages" }, call.part),
+        _ => stage_title(&call.part, &call.name),
+    };
+    let options: Vec<_> = extents.iter().map(|extent| (*extent, place(extent))).collect();
+    let body = html! { @if extents.iter().any(|extent| *extent != chosen) { (choices(call, &options, chosen)) } };
+    let (title, whole_landscape) = (format!("{label} {}", place(chosen)), chosen == "landscape");
+    let (dialog, operation) = if label == "Freeze" {
+        let stop = (PAUSED, html! { b { "No release starts" } ", and no new version gets its first traffic." });
+        let dialog = Dialog::new(title, "It lasts until a gatekeeper unfreezes it.").noting([stop]);
+        (dialog.asking(note("reason", "Reason", true)), any_freeze(whole_landscape))
+    } else {
+        (
+            Dialog::new(title, "This ends one freeze, and leaves any other."),
+            StageOperation::Unfreeze { whole_landscape },
+        )
+    };
+    let dialog = dialog.body(body).sending(call, label, &action(call, operation), None).await?;
+    Ok(dialog.fixed(json!({"wholeLandscape": whole_landscape})))
+}
+
+async fn override_gate(call: &Call, stage: &Stage, gates: &StageGates) -> Answer<Dialog> {
+    let (of, gate) = (call.parameter("of"), call.parameter("in"));
+    let (vector, all) = match gates.promotions.iter().chain(&gates.uncommitted).find(|it| it.name == of) {
+        Some(promotion) => (&promotion.vector, &promotion.gates),
+        None if of.is_empty() => (&stage.spec.vector, &gates.holding_traffic),
+        None => return Ok(Dialog::gone("the release that waited for this gate")),
+    };
+    let named: Vec<GateState> = all.iter().filter(|it| it.name == gate).cloned().collect();
+    let title = format!("Override {gate} for {} of {}", version_in(stage, vector), stage_title(&call.part, &call.name));
+    let dialog = Dialog::new(title, "An override lasts an hour. It is recorded, and raises an alert.")
+        .body(html! { section { @if !is_of_app(stage) { h3 { "Vector" } (reference(vector)) } (policies::list(&named, None, call.now())) } })
+        .asking(note("reason", "Reason", true));
+    let fixed = json!({"promotion": (!of.is_empty()).then_some(of), "vector": vector, "gates": [gate]});
+    Ok(dialog.sending(call, "Override", &action(call, any_override(of, vector, gate)), None).await?.fixed(fixed))
+}
+
 async fn steer(call: &Call, name: &str, rollout: &RolloutState) -> Answer<Dialog> {
-    let (vector, attempt) = (rollout.vector.clone(), rollout.attempt.clone());
-    let next = rollout.steps.get(usize::try_from(rollout.step).unwrap_or(0)).map_or(100, |step| step.traffic);
-    let continuing = match rollout.pause {
-        Some(_) => "This ends the pause.".into(),
-        None => format!("Once this step has passed, the vector gets {next}% of the traffic."),
+    let reason = note("reason", "Reason", true);
+    let (label, lead, field) = match name {
+        "continue" => ("Continue", "This ends the pause, or approves the step.", note("comment", "Comment", false)),
+        "pause" => {
+            ("Pause", "It keeps its share until an approver continues it. A failed check still aborts it.", reason)
+        }
+        "abort" => ("Abort", "The new version loses all its traffic at once.", reason),
+        _ => ("Retry", "The aborted version gets another attempt.", html! {}),
     };
-    let (words, fixed, operation, field) = match name {
-        "continue" => (
-            ("Continue", &*continuing),
-            json!({"attempt": attempt}),
-            StageOperation::Continue { attempt, comment: String::new() },
-            note("comment", "Comment", false),
-        ),
-        "pause" => (
-            ("Pause", "The vector keeps its share until an approver continues it. A failed check still aborts it."),
-            json!({}),
-            StageOperation::Pause { reason: ANY.into() },
-            note("reason", "Reason", true),
-        ),
-        "abort" => (
-            ("Abort", "The new vector loses all its traffic at once."),
-            json!({"vector": vector}),
-            StageOperation::Abort { vector: Some(vector), reason: ANY.into() },
-            note("reason", "Reason", true),
-        ),
-        _ => (
-            ("Retry", "The rollout begins again at its first step."),
-            json!({"vector": vector}),
-            StageOperation::Retry { vector },
-            html! {},
-        ),
-    };
-    let state = rollout::state(
-        rollout,
-        &Marks::new([&*rollout.vector].into_iter().chain(rollout.active.as_deref())),
-        call.now(),
-    );
-    asking(call, words, operation, fixed, html! { section.stack { (state) } (field) }).await
+    let fixed =
+        if name == "continue" { json!({"attempt": rollout.attempt}) } else { json!({"vector": rollout.vector}) };
+    let marks = Marks::new([&*rollout.vector].into_iter().chain(rollout.active.as_deref()));
+    let dialog = Dialog::new(format!("{label} {}", stage_title(&call.part, &call.name)), lead)
+        .body(html! { section.stack { (rollout::state(rollout, &marks, call.now())) } })
+        .asking(field);
+    // A stop has no expected effects, and those of two steps are the same. The tag keeps the dialog from following the rollout.
+    let tag = Some(crate::digest::digest(fixed.to_string())).filter(|_| name != "retry");
+    Ok(dialog.sending(call, label, &action(call, steering(name, rollout)), tag).await?.fixed(fixed))
 }
 
 async fn roll_back(call: &Call, stage: &Stage) -> Answer<Dialog> {
-    let (from, created) =
-        (&stage.spec.vector, action(call, any_rollback(stage)).can(call).await?.creates.unwrap_or_default());
-    let differences = Differences::of(call).await?;
-    let body = html! {
-        @if let Some(to) = created["spec"]["vector"].as_str() {
-            @if !is_of_app(stage) { section { h3 { "Back to" } (reference(to)) } }
-            (differences.section(in_git(stage).as_ref().unwrap_or(from), to))
-            (differences.of_application(stage, to, &Consent::NotAsked))
-        }
-        (effects([
-            (NEXT, html! { "You " b { "approve it and override its gates" } ", as far as you may. " (if is_of_app(stage) { "The app's page" } else { "The flow" }) " shows what is still missing." }),
-            (PAUSED, if is_of_app(stage) {
-                html! { "The app " b { "stays at that version" } " until the stage before has a new one." }
-            } else {
-                html! { "It " b { "holds the flow" } " until its source has a new vector." }
-            }),
-        ]))
-        (note("reason", "Reason", true))
-    };
-    asking(
-        call,
-        ("Roll back", "This returns to the last release that was not itself rolled back."),
-        any_rollback(stage),
-        json!({"from": from}),
-        body,
-    )
-    .await
+    let (from, action) = (&stage.spec.vector, action(call, any_rollback(stage)));
+    let (rehearsed, differences) = (action.rehearse(call).await?, Differences::of(call).await?);
+    let body = html! { @if let Some(to) = rehearsed.object["spec"]["vector"].as_str() {
+        @if !is_of_app(stage) { section { h3 { "Back to" } (reference(to)) } }
+        (differences.section(in_git(stage).as_ref().unwrap_or(from), to))
+        (differences.of_application(stage, to, &Consent::NotAsked))
+    } };
+    let title = format!("Roll back {}", stage_title(&call.part, &call.name));
+    let dialog = Dialog::new(title, "This returns to the last release that was not itself rolled back.").body(body);
+    let dialog = dialog.asking(note("reason", "Reason", true)).rehearsed("Roll back", &action, None, rehearsed);
+    Ok(dialog.fixed(json!({"from": from})))
 }

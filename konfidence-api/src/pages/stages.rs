@@ -2,6 +2,7 @@
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::{Fact, FactState};
+use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::internal::is_read_only;
 use konfidence_sdk::project::versions::{StageState, Versions};
@@ -16,7 +17,7 @@ use super::links::{end_link, vector_link};
 use super::parts::{DONE, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
 use super::states::{stage_look, stage_state, version_of};
 use super::text::{Marks, at, ends, plural, reference, sentence};
-use super::{Page, facts, origins, policies, rollout, stage_dialogs, timeline, vectors};
+use super::{Page, app_actions, facts, origins, policies, rollout, stage_dialogs, timeline, vectors};
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Call};
 
@@ -87,11 +88,14 @@ fn headlines(explanation: &Fact) -> Vec<&Fact> {
     said
 }
 
-async fn actions(call: &Call, stage: &Stage) -> Answer<Markup> {
+async fn actions(call: &Call, stage: &Stage, gates: Option<&StageGates>) -> Answer<Markup> {
     let can = async |operation| stage_dialogs::action(call, operation).can(call).await;
-    let freeze = if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze()).await?) } else { None };
+    let freeze =
+        if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze(false)).await?) } else { None };
     let rollback = can(stage_dialogs::any_rollback(stage)).await?;
+    let overrides = app_actions::overrides(call, stage, gates, "").await?;
     Ok(html! {
+        @for button in overrides { (button) }
         @if let Some(can) = &freeze { (Opener::new(call, "Freeze", "freeze", "").picture("pause").show(can)) }
         @if !is_read_only(stage) { (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback)) }
     })
@@ -111,7 +115,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let may_read = call.may_list::<VectorPromotion>(&call.project).await?;
     let serving = Some(read::serving_vector(&stage)).filter(|vector| may_read && !vector.is_empty());
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
-    let actions = actions(call, &stage).await?;
+    let actions = Box::pin(actions(call, &stage, gates.as_ref())).await?;
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
     let active = status.active().map(|active| &*active.vector);
     let others = stage.answering().into_iter().chain(status.vector_history.iter().map(String::as_str));

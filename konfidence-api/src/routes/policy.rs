@@ -36,8 +36,8 @@ pub(super) fn routes() -> Vec<Route> {
         }),
         Route::post::<GateRecord, _>(
             "Overrides gates",
-            |landscape, Overriding { promotion, gates, reason, duration }| {
-                StageOperation::Override { promotion, gates, reason, duration }.within(landscape)
+            |landscape, Overriding { promotion, vector, gates, reason, duration }| {
+                StageOperation::Override { promotion, vector, gates, reason, duration }.within(landscape)
             },
         ),
         Route::post::<GateRecord, _>("Reports a result for a gate or a check", |landscape, body: Reporting| {
@@ -47,9 +47,10 @@ pub(super) fn routes() -> Vec<Route> {
         Route::post::<GateRecord, _>("Reports a result for a check of an Order", |_, body: Reporting| {
             Operation::ReportOrder(body.into())
         }),
-        Route::post::<GateRecord, _>("Holds a rollout until it is continued", |landscape, Stopping { reason }| {
-            StageOperation::Pause { reason }.within(landscape)
-        }),
+        Route::post::<GateRecord, _>(
+            "Holds a rollout until it is continued",
+            |landscape, Pausing { vector, reason }| StageOperation::Pause { vector, reason }.within(landscape),
+        ),
         Route::post::<GateRecord, _>(
             "Approves a step of a rollout, or ends its pause",
             |landscape, Continuing { attempt, comment }| {
@@ -114,6 +115,8 @@ struct Unfreezing {
 struct Overriding {
     /// Name of the promotion. Absent: the vector that waits for the Stage's traffic.
     promotion: Option<String>,
+    /// The vector or the version that is meant. The override is refused if it would let another one through.
+    vector: Option<String>,
     /// Names of the gates; `steps` skips the rollout.
     gates: Vec<String>,
     /// Why; everyone sees it.
@@ -139,6 +142,15 @@ impl From<Reporting> for CheckReport {
     fn from(body: Reporting) -> Self {
         Self::new(body.name, body.vector, body.passed, body.comment)
     }
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Pausing {
+    /// The vector to pause. Absent: whichever is being rolled out.
+    vector: Option<String>,
+    /// Why; everyone sees it.
+    reason: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

@@ -38,7 +38,7 @@ pub(crate) async fn all(tour: &Tour) {
 
     tour.open("/p/bakery/flows/test-to-us").await;
     browser.click("li.item", "", "Approve").await;
-    browser.sees("dialog", &["hours", "0 of 2 votes"]).await;
+    browser.sees("dialog", &["waits for 1 more approval"]).await;
     tour.audit().await;
     browser.confirm("Approve").await;
     browser.sees("main", &["1 of 2 votes (anna)"]).await;

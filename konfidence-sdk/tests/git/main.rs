@@ -6,6 +6,7 @@ mod generated;
 mod host;
 mod onboarding;
 mod operations;
+mod outlook;
 mod patterns;
 mod proposals;
 mod search;

@@ -7,15 +7,17 @@
 //! two vectors.
 //!
 //! In every kind of project, [`StageState`] says how one Stage is doing, and [`Project::changes`] reports what happens to
-//! the versions.
+//! the versions. [`Project::outlook`] says what happens next to a promotion.
 
 mod candidates;
 mod cells;
 mod changes;
 mod code;
 mod decisions;
+mod effects;
 mod listing;
 mod notes;
+mod outlook;
 mod rollbacks;
 mod spread;
 mod stage_review;
@@ -55,6 +57,7 @@ use crate::store::{Key, Query, StoreError};
 pub mod internal {
     pub use super::candidates::{reviews_of, with_version};
     pub use super::decisions::is_futile;
+    pub use super::effects::{effect, version_in};
     pub use super::notes::summary;
     pub use super::rollbacks::{RollbackState, way_on};
     pub use super::table::hide_settled_apps;
