@@ -116,7 +116,7 @@ async fn flow_to(call: &Call, stage: &LandscapeStage) -> Answer<Option<Flow>> {
 pub(super) async fn dialog(call: &Call, stages: &[LandscapeStage]) -> Answer<Option<Dialog>> {
     match stages.iter().find(|stage| stage.landscape == call.parameter("for")) {
         Some(stage) => Box::pin(dialog_in(call, stage)).await,
-        None => Box::pin(apps::dialog(call, stages)).await,
+        None => Box::pin(apps::dialog(call)).await,
     }
 }
 

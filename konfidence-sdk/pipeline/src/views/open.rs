@@ -69,6 +69,9 @@ pub struct OpenPromotion {
     pub warning: Option<String>,
     /// Whether it needs no further vote, and only has to be promoted.
     pub is_approved: bool,
+    /// Whether a reviewer has requested changes.
+    #[serde(skip)]
+    pub has_objection: bool,
     /// What the viewer can do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<UserStep>,
@@ -111,6 +114,7 @@ impl Pipelines {
         let review = (!votes.is_open() && viewer.can_review(preparation)).then_some(UserStep::Review);
         Some(OpenPromotion {
             is_approved: votes.is_open(),
+            has_objection: votes.reason == ApprovedReason::ChangesRequested.as_str(),
             namespace: self.namespace.clone(),
             order: stage.order.name_any(),
             product: stage.order.spec.product_ref.name.clone(),
