@@ -101,8 +101,8 @@ fn kind_of(link: &str) -> String {
 /// Sends a dialog, and checks what follows. Returns the number of releases that have started, or `None` if it cannot be sent.
 async fn take_turn(api: &Api, link: &str) -> Option<usize> {
     let project = link.split(['/', '?']).nth(2).unwrap();
-    let (announced, was_there, answer) = loop {
-        let Request { path, headers, body, announced } = Request::of(api, link).await?;
+    let (announced, is_one_of_several, was_there, answer) = loop {
+        let Request { path, headers, body, announced, is_one_of_several } = Request::of(api, link).await?;
         let mut was_there = false;
         for target in ids(&announced, "target") {
             was_there |= has_arrived(api, project, target).await != Some(false);
@@ -112,7 +112,7 @@ async fn take_turn(api: &Api, link: &str) -> Option<usize> {
         // The controllers may still be busy with the turn before.
         if reply.status != 412 {
             assert_eq!(reply.status, 200, "{link}: {}", reply.text());
-            break (announced, was_there, reply.json());
+            break (announced, is_one_of_several, was_there, reply.json());
         }
         println!("{link}: {}", reply.text());
         tokio::time::sleep(GRACE).await;
@@ -122,7 +122,9 @@ async fn take_turn(api: &Api, link: &str) -> Option<usize> {
     let words = |effect: &Value| {
         [&effect["topic"], &effect["details"]["id"]].map(|it| it.as_str().unwrap_or_default()).join(" ")
     };
-    assert_eq!(binding(effects.iter().map(words)), announced, "{link}: {answer:#}");
+    // Among several releases, the label of a box stands for its target.
+    let is_shown = |effect: &&Value| effect["topic"] != "target" || !is_one_of_several;
+    assert_eq!(binding(effects.iter().filter(is_shown).map(words)), announced, "{link}: {answer:#}");
     let says_done = answer["message"].as_str().unwrap().starts_with("Done");
     assert_eq!(says_done, ids(&announced, "wait").count() == 0 && answer["repeated"] == false, "{link}: {answer:#}");
 
@@ -168,6 +170,7 @@ struct Request {
     headers: Vec<(&'static str, String)>,
     body: Value,
     announced: BTreeSet<String>,
+    is_one_of_several: bool,
 }
 
 impl Request {
@@ -181,7 +184,8 @@ impl Request {
         let mut path = attribute(tags(&dialog, "form").next()?, "data-post")?;
         let (mut shown, mut subject) = (&*dialog, tags(&dialog, "dialog").next()?);
         // Of several releases, the first that is ticked.
-        if dialog.contains("each.promotion") {
+        let is_one_of_several = dialog.contains("each.promotion");
+        if is_one_of_several {
             subject = tags(&dialog, "input").find(|tag| tag.contains("each.promotion") && tag.contains(" checked"))?;
             shown = dialog.split_once(subject)?.1.split("each.promotion").next()?;
             path = attribute(subject, "value")?;
@@ -191,7 +195,7 @@ impl Request {
         let headers =
             headers.into_iter().filter_map(|(header, name)| Some((header, attribute(subject, name)?))).collect();
         let announced = binding(tags(shown, "li").filter_map(|tag| attribute(tag, "data-effect")));
-        Some(Self { path, headers, body, announced })
+        Some(Self { path, headers, body, announced, is_one_of_several })
     }
 }
 
