@@ -74,9 +74,9 @@ impl Pipelines {
             checks.map(|it| Fact::new("verification", FactState::Active, format!("verification: {}", it.message))),
         );
         facts.push(self.queue(&stage, preparation));
-        let older =
+        let differs =
             preparation.and_then(|it| Some(format!("outdated: {} {}", it.name_any(), outdated(&stage.order, it)?)));
-        facts.extend(older.map(|text| Fact::new("outdated", FactState::Note, text)));
+        facts.extend(differs.map(|text| Fact::new("outdated", FactState::Note, text)));
         facts.extend(preparation.map(|preparation| self.gates(&stage, preparation, now)).unwrap_or_default());
         let by_urgency = [FactState::Failed, FactState::Blocked, FactState::Waiting, FactState::Active];
         let worst = by_urgency.into_iter().find(|it| facts.iter().any(|fact| fact.state == *it));

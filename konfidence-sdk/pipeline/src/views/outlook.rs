@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use konfidence_sdk_core::kernel::FactState::{self, Active, Blocked, Note, Waiting};
 use konfidence_sdk_core::kernel::{Fact, Reader};
 use konfidence_sdk_core::store::{Key, Query};
-use konfidence_types::pipeline::{Approval, ApprovedReason, Mode, Order, Preparation};
+use konfidence_types::pipeline::{Approval, ApprovedReason, Conditions, Mode, Order, Preparation};
 use kube::core::ResourceExt;
 
 use super::open::setback;
@@ -49,8 +49,8 @@ pub async fn outlook<S: ViewStore + ?Sized>(
 
     // A vote that has just been cast is not in the status yet.
     let votes = read.list(&Query::<Approval>::within(namespace).by(indexes::APPROVALS_BY_PREPARATION, name)).await?;
-    let state = approvals::tally(Some(&counted), &votes.items).state;
-    counted.status.get_or_insert_default().approval = state;
+    let tally = approvals::tally(Some(&counted), &votes.items);
+    counted.status.get_or_insert_default().approval = tally.state;
     let counted = Arc::new(counted);
     // The first object of a name is the one that a view finds.
     all.preparations.insert(0, Arc::clone(&counted));
