@@ -100,11 +100,11 @@ fn node(end: &SourceRef, is_app: bool) -> (Option<&str>, &str) {
 }
 
 fn of_stage(project: &str, placed: &LandscapeStage, later: usize) -> Failure {
-    let (stage, state) = (&*placed.stage, StageState::of(&placed.stage));
+    let (stage, health) = (&*placed.stage, StageState::of(&placed.stage));
     let (name, is_app) = (stage.name_any(), is_of_app(stage));
-    let vector = if state.state == State::NotReady { StageState::leading_vector(stage) } else { &stage.spec.vector };
-    let version = if state.awaits_adoption() { String::new() } else { version_in(stage, vector) };
-    let noun = if state.awaits_adoption() {
+    let vector = if health.state == State::NotReady { StageState::leading_vector(stage) } else { &stage.spec.vector };
+    let version = if health.awaits_adoption() { String::new() } else { version_in(stage, vector) };
+    let noun = if health.awaits_adoption() {
         Failure::HOTFIX
     } else if is_app {
         "App"

@@ -235,7 +235,9 @@ impl Builder<'_> {
             return cells;
         }
         let is_frozen = gates.iter().flat_map(|it| &it.gates).any(|it| it.kind == GateKind::Freeze && !it.is_open);
-        cells.values_mut().for_each(|cell| cell.is_frozen = is_frozen);
+        for cell in cells.values_mut() {
+            cell.is_frozen = is_frozen;
+        }
         texts.extend(gates.into_iter().flat_map(notes::of_policies));
         for flow in self.flows.get(&key).copied().unwrap_or_default() {
             texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));
