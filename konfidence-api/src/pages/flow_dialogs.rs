@@ -225,9 +225,9 @@ async fn steer(call: &Call, flow: &Flow, name: &str) -> Answer<Dialog> {
         return dialog.sending(call, label, &action, None).await;
     }
     let rehearsed = action.rehearse(call).await?;
-    let body = match rehearsed.effects.iter().find_map(|effect| effect.details.get("vector")?.as_str()) {
-        Some(coming) => vector(call, flow, coming, &target, &Consent::NotAsked).await?,
-        None => html! {},
-    };
+    let mut body = html! {};
+    if let Some(coming) = rehearsed.effects.iter().find_map(|effect| effect.details.get("vector")?.as_str()) {
+        body = vector(call, flow, coming, &target, &Consent::NotAsked).await?;
+    }
     Ok(dialog.body(body).rehearsed(label, &action, Some(flow_tag(&flow.snapshot)), rehearsed))
 }

@@ -11,7 +11,7 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 use super::apps;
-use super::dialog::{Dialog, choices, effects, note, outlook};
+use super::dialog::{Dialog, choices, note, outlook};
 use super::links::vector_page;
 use super::parts::{BLOCKED, DONE, FAILED, NOTE, WAITING, here};
 use super::text::plural;

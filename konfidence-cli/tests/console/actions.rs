@@ -104,3 +104,27 @@ async fn a_bad_body_is_refused_by_its_field_and_writes_nothing() {
     }
     assert_eq!(project.get("/flows/dev-to-test").await["waiting"], 2);
 }
+
+/// W143, W144
+#[tokio::test]
+async fn an_override_is_for_the_vector_that_its_button_names() {
+    let server = Server::demo().await;
+    let (api, flow) = (server.api(), "/projects/bakery/flows/test-to-us");
+    let flow = api.get(flow).await.ok();
+    let (promotion, vector) = (&flow["candidates"][0]["name"], flow["candidates"][0]["vector"].as_str().unwrap());
+    let [landscape, name] = ["landscape", "name"].map(|field| flow["target"][field].as_str().unwrap());
+    let (stage, version) = (format!("bakery/stages/{landscape}/{name}"), vector.rsplit(':').next().unwrap());
+    let route = format!("/projects/{stage}/override");
+    let gates = api.get(&format!("/projects/{stage}/gates")).await.ok();
+    let mut gates = gates["promotions"][0]["gates"].as_array().unwrap().iter();
+    let gate = gates.find(|gate| gate["kind"] == "Approvals").unwrap()["name"].as_str().unwrap();
+    let page = api.send("GET", &format!("/p/{stage}"), "").await.text();
+    assert!(page.contains(&format!("Override {gate} for {version}…")), "{page}");
+
+    let body = |vector| json!({"promotion": promotion, "vector": vector, "gates": [gate], "reason": "urgent"});
+    assert_eq!(api.post(&route, "*", body("0.0.1")).await.outcome(), "409 other-vector");
+    let done = api.post(&route, "*", body(vector)).await.ok();
+    let ids = each(&done["effects"], "/details/id");
+    assert_eq!(ids[..2], [format!("{landscape}/{name} {vector}"), gate.into()], "{done}");
+    assert!(ids.contains(&"Approval".into()), "{done}");
+}

@@ -25,7 +25,7 @@ async fn roll_back_as_approver(cluster: &str) {
     promotions.approve(&Key::of(&*asked.promotion), Asked::by("ben").comment(reason)).await.unwrap();
 }
 
-/// W74, W148, W149, W151
+/// W74, W144, W145, W148, W149, W151
 #[tokio::test]
 async fn override_and_unfreeze_act_on_what_they_name() {
     let Some(browser) = Browser::start("an incident").await else { return };

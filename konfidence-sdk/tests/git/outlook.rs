@@ -59,6 +59,10 @@ fn ask_for_rollback(shop: &TestProject) -> String {
 
 #[test]
 fn g69_a_held_rollback_comes_before_a_newer_version() {
+    fn pass<S: ReleaseStore + Clone + 'static>(project: &Project<S>, promotion: &str) -> Vec<Fact> {
+        block_on(project.override_gates(PROD, Some(promotion), &["emergency"], &anna())).unwrap();
+        block_on(project.outlook(promotion)).unwrap()
+    }
     let shop = shop();
     block_on(shop.project().freeze_landscape("prod", &anna())).unwrap();
     prod_later(&shop, "cart");
@@ -70,10 +74,6 @@ fn g69_a_held_rollback_comes_before_a_newer_version() {
     let outlook = block_on(shop.project().outlook(&rollback)).unwrap();
     assert_eq!(texts(&outlook[..2]), ["cart in prod goes back from 1.1.0 to 1.0.0", "it waits for a gatekeeper"]);
 
-    fn pass<S: ReleaseStore + Clone + 'static>(project: &Project<S>, promotion: &str) -> Vec<Fact> {
-        block_on(project.override_gates(PROD, Some(promotion), &["emergency"], &anna())).unwrap();
-        block_on(project.outlook(promotion)).unwrap()
-    }
     // An override for the newer version would not even start that.
     let newer = pass(&rehearsal(&shop), &held[1].name);
     assert_eq!(texts(&newer[1..2]), ["it waits for a rollback, which goes first"]);

@@ -13,7 +13,9 @@ use konfidence_sdk_core::promotion::{FlowSummary, Inbox, Phase, Refusal, Snapsho
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 
+use super::StageState;
 use super::effects::{Destination, closed_gates, note};
+use super::internal::is_through_git;
 use crate::kernel::{Fact, FactState};
 use crate::project::entry::Entry;
 use crate::project::{Place, Project, ProjectError, ReleaseStore};
@@ -138,11 +140,11 @@ impl Entry<'_> {
         let names: Vec<_> = names.flatten().filter_map(|name| name.as_str()).collect();
         let mut superseded: Vec<_> = flow.members().filter(|other| names.contains(&&*other.name_any())).collect();
         superseded.sort_by_key(|other| other.spec.sequence);
-        let supersedes = to.supersedes(&superseded);
+        let replaced = to.supersedes(&superseded);
         // The hold that it ends is the one that the flow has without it.
         flow.promotions.retain(|other| other.name_any() != name);
         let hold = to.hold(&promotion, FlowSummary::of(&flow).and_then(|summary| summary.hold));
-        Ok([to.target(&promotion)].into_iter().chain(waits).chain(start).chain(supersedes).chain(hold).collect())
+        Ok([to.target(&promotion)].into_iter().chain(waits).chain(start).chain(replaced).chain(hold).collect())
     }
 
     async fn outlook_of_stages(&self, landscape: &str, name: Option<&str>) -> Outlook {
@@ -167,7 +169,10 @@ impl Entry<'_> {
             }
             // A release that has started is held again before its commit, and before its first traffic.
             let (gates, vector) = (Box::pin(self.policies().gates(&own)).await?, &stage.spec.vector);
-            let has_no_users = gates.rollout.as_ref().is_some_and(|it| it.traffic == 0 && it.failure.is_none());
+            let has_no_users = match &gates.rollout {
+                Some(rollout) => rollout.traffic == 0 && rollout.failure.is_none(),
+                None => !is_through_git(&stage) && StageState::of(&stage).is_unsettled(),
+            };
             let is_on_its_way = has_no_users || gates.uncommitted.iter().any(|release| release.vector == *vector);
             if is_on_its_way && gates_of_started(&gates, &stage, vector).all(GateState::passes) {
                 facts.push(to.start(vector));
