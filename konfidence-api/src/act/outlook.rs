@@ -57,8 +57,9 @@ impl Performer<'_> {
 /// Names the freeze of `policy` before the releases that its end lets go.
 fn unfrozen(policy: &StagePolicy, landscape: &str, name: Option<&str>, released: Vec<Fact>) -> Vec<Fact> {
     let reason = policy.spec.gates.first().and_then(|gate| gate.freeze.as_ref()).map_or("", |freeze| &freeze.reason);
-    let place = name.map_or_else(|| format!("all of {landscape}"), |name| crate::read::stage_title(landscape, name));
-    let (id, text) = (format!("{} {reason}", policy.name_any()), format!("the freeze of {place} ends: {reason}"));
+    let place =
+        name.map_or_else(|| format!("{landscape} as a whole"), |name| crate::read::stage_title(landscape, name));
+    let (id, text) = (format!("{} {reason}", policy.name_any()), format!("{place} loses this freeze: {reason}"));
     let is_quiet = released.iter().all(|fact| fact.topic != "start");
     let quiet = is_quiet.then(|| effect("note", FactState::Note, "quiet", "no release starts now"));
     [effect("target", FactState::Note, id, text)].into_iter().chain(quiet).chain(released).collect()

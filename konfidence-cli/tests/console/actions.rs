@@ -110,7 +110,8 @@ async fn a_bad_body_is_refused_by_its_field_and_writes_nothing() {
 async fn an_override_is_for_the_vector_that_its_button_names() {
     let server = Server::demo().await;
     let (api, flow) = (server.api(), "/projects/bakery/flows/test-to-us");
-    let flow = api.get(flow).await.ok();
+    api.post(&format!("{flow}/release"), "*", json!({})).await.ok();
+    let flow = api.until(flow, "/candidates/0/state", "Waiting").await;
     let (promotion, vector) = (&flow["candidates"][0]["name"], flow["candidates"][0]["vector"].as_str().unwrap());
     let [landscape, name] = ["landscape", "name"].map(|field| flow["target"][field].as_str().unwrap());
     let (stage, version) = (format!("bakery/stages/{landscape}/{name}"), vector.rsplit(':').next().unwrap());

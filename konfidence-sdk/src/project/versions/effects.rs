@@ -124,7 +124,7 @@ impl<'a> Destination<'a> {
     }
 
     pub(super) fn rollout(&self, vector: &str) -> Fact {
-        self.about("target", Note, vector, format!("this is about {}", self.release(vector)))
+        self.about("target", Note, vector, format!("{} asks for {}", self.title(), self.version(vector)))
     }
 
     pub(super) fn start(&self, vector: &str) -> Fact {

@@ -169,9 +169,10 @@ impl Entry<'_> {
             }
             // A release that has started is held again before its commit, and before its first traffic.
             let (gates, vector) = (Box::pin(self.policies().gates(&own)).await?, &stage.spec.vector);
+            let state = StageState::of(&stage);
             let has_no_users = match &gates.rollout {
                 Some(rollout) => rollout.traffic == 0 && rollout.failure.is_none(),
-                None => !is_through_git(&stage) && StageState::of(&stage).is_unsettled(),
+                None => !is_through_git(&stage) && state.is_unsettled() && !state.has_failed(),
             };
             let is_on_its_way = has_no_users || gates.uncommitted.iter().any(|release| release.vector == *vector);
             if is_on_its_way && gates_of_started(&gates, &stage, vector).all(GateState::passes) {
