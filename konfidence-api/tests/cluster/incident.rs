@@ -1,5 +1,6 @@
 //! An approver beside a gatekeeper, each with the chart's role alone.
 
+use browser::node::Packages;
 use browser::{Browser, until};
 use serde_json::{Value, json};
 
@@ -23,9 +24,20 @@ async fn decide(browser: &Browser, label: &str, effect: &str, result: &str) {
     browser.sees("#toast", &[result]).await;
 }
 
-pub(crate) async fn a_rollback_says_whom_it_waits_for(it: &Installation, browser: &Browser) {
+/// W139, W140, W141
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_says_whom_it_waits_for() {
+    let Some(packages) = Packages::fetch("an incident on a cluster") else { return };
+    let Some(browser) = &Browser::start("an incident on a cluster").await else { return };
+    let Some(it) = &Installation::start(&packages).await else { return };
     browser.devtools("Network.enable", json!({})).await;
-    browser.devtools("Network.clearBrowserCookies", json!({})).await;
+    // The roles are aggregated by a controller, and a refusal is cached for a minute.
+    for right in
+        ["baker approve vectorpromotions", "gatekeeper update stagepolicies", "fleet-admin update stagepolicies"]
+    {
+        let may = format!("kubectl auth can-i -n mill --as system:serviceaccount:default:{right}");
+        until(async || attempt(it.folder.path(), &may)).await;
+    }
     let (approver, gatekeeper) = (it.client("baker"), it.client("gatekeeper"));
     let runs = async |vector: &str| approver.until(STAGE, "/object/spec/vector", vector).await;
     let vector = || it.run("kubectl -n mill-lab get stage dev -o jsonpath={.spec.vector}");

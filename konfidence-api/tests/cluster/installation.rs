@@ -49,16 +49,11 @@ pub(crate) struct Installation {
 
 impl Installation {
     pub(crate) async fn start(packages: &Packages) -> Option<Self> {
-        if !tools::has(&["helm", "kubectl"], "the API on a cluster") {
+        if !tools::has(&["helm", "kubectl"], "the API on a cluster") || !real_apiserver::is_available() {
             return None;
         }
-        if !real_apiserver::has_pinned() {
-            tools::skip(&format!(
-                "constrained impersonation needs kube-apiserver 1.36: {}",
-                real_apiserver::TO_GET_PINNED
-            ));
-            return None;
-        }
+        // The users' roles and the admission policies are the same in both modes.
+        let impersonation = if real_apiserver::has_pinned() { "constrained" } else { "unrestricted" };
         let (server, folder) = (Server::start(Disk::Unsynced).unwrap(), TempDir::new().unwrap());
         fs::copy(server.kubeconfig(Role::Admin), folder.path().join("admin")).unwrap();
         let kratix = json!({"apiVersion": "v1", "kind": "List", "items": kratix::definitions()});
@@ -68,7 +63,7 @@ impl Installation {
         let install = "helm upgrade --install konfidence deploy/chart -n konfidence-system";
         let values = format!(
             "-f konfidence-api/tests/cluster/values.yaml --set api.publicUrl={origin},api.oidc.issuer={issuer} \
-             --set api.oidc.postLogoutUrl={origin},api.oidc.recheck=3s"
+             --set api.oidc.postLogoutUrl={origin},api.oidc.recheck=3s,api.impersonation={impersonation}"
         );
         run(
             folder.path(),
