@@ -27,7 +27,8 @@ pub(crate) enum Operation {
     },
     /// With a reason.
     Reject(String),
-    Retry,
+    /// With a comment, which may be empty.
+    Retry(String),
     /// With a vector or a version alone, and a reason, which may be empty.
     Promote(String, String),
     /// With the landscape.
@@ -97,7 +98,7 @@ impl Operation {
             Self::Approve(_) | Self::ApproveAccepting { .. } => "/projects/{project}/promotions/{name}/approve",
             Self::ApproveVersion { .. } => "/projects/{project}/apps/{name}/stages/{landscape}/approve",
             Self::Reject(_) => "/projects/{project}/promotions/{name}/reject",
-            Self::Retry => "/projects/{project}/promotions/{name}/retry",
+            Self::Retry(_) => "/projects/{project}/promotions/{name}/retry",
             Self::Promote(..) => "/projects/{project}/flows/{name}/promote",
             Self::Stage(_, operation) => operation.route(),
             Self::Lift => "/projects/{project}/policies/{name}/lift",
@@ -133,7 +134,7 @@ impl Operation {
             | Self::ApproveAccepting { .. }
             | Self::ApproveVersion { .. }
             | Self::Reject(_)
-            | Self::Retry => Resource::of::<VectorPromotion>(),
+            | Self::Retry(_) => Resource::of::<VectorPromotion>(),
             Self::Promote(..) | Self::Release | Self::SuspendFlow(_) => Resource::of::<VectorPromotionConfig>(),
             Self::Refresh | Self::SuspendTemplate(_) => Resource::of::<VectorTemplate>(),
             Self::Stage(..) => Resource::of::<konfidence_sdk::types::Stage>(),
@@ -162,7 +163,7 @@ impl Operation {
                 vec![approve, patch.on("status"), Resource::of::<konfidence_sdk::types::Stage>().right("patch")]
             }
             Self::Reject(_) => vec![promotions.right("reject"), patch.on("status")],
-            Self::Retry => vec![promotions.right("retry"), promote, promotions.right("create")],
+            Self::Retry(_) => vec![promotions.right("retry"), promote, promotions.right("create")],
             Self::Promote(..) => vec![promote, promotions.right("create")],
             Self::Release => vec![approve, promote, patch],
             Self::SuspendFlow(false) => vec![approve, patch],
@@ -233,7 +234,7 @@ impl Operation {
         matches!(
             self,
             Self::Promote(..)
-                | Self::Retry
+                | Self::Retry(_)
                 | Self::PromoteOrder(_)
                 | Self::Stage(_, StageOperation::RollBack { .. } | StageOperation::Retry { .. })
         )
@@ -261,7 +262,7 @@ impl Operation {
         let expected = |resource, tag: &str| Expected { resource, name: action.name.clone(), tag: tag.to_owned() };
         match (self, tag) {
             (
-                Self::Retry
+                Self::Retry(_)
                 | Self::Promote(..)
                 | Self::Release
                 | Self::SuspendFlow(_)
@@ -284,6 +285,7 @@ impl Operation {
             Self::Approve(comment)
             | Self::ApproveAccepting { comment, .. }
             | Self::ApproveVersion { comment, .. }
+            | Self::Retry(comment)
             | Self::Vote(_, comment)
             | Self::ApproveGroup { comment: Some(comment), .. } => Some(("comment", comment)),
             Self::Reject(reason) | Self::Promote(_, reason) | Self::FreezeEnvironment(Some(reason)) => {

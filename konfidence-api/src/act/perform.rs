@@ -100,10 +100,8 @@ impl Performer<'_> {
                     self.once(rejected.map_err(Into::into), |status| Some(&status.rejection.as_ref()?.rejected_by))
                         .await?
                 }
-                Operation::Retry => {
-                    self.created(&self.project().retry(&self.action.name, &self.request("")).await?).await
-                }
-                Operation::Promote(text, reason) => Box::pin(self.promote(text, reason)).await?,
+                Operation::Retry(comment) => Box::pin(self.promote(None, comment)).await?,
+                Operation::Promote(text, reason) => Box::pin(self.promote(Some(text), reason)).await?,
                 Operation::Release => {
                     let released = recorded(self.project().release(&self.action.name, &self.request("")).await?);
                     self.foresee(released, Subject::Flow(&self.action.name), &[]).await

@@ -151,18 +151,27 @@ impl Performer<'_> {
         }
     }
 
-    pub(super) async fn promote(&self, vector: &str, reason: &str) -> Performed {
-        let (project, name, request) = (self.project(), &self.action.name, self.request(reason));
-        match project.promote(name, vector, &request).await {
-            Err(ProjectError::ConsentRequired { names, message, .. }) if self.store.is_rehearsal() => {
-                let promotion = project.promote(name, vector, &request.consenting_to(&names)).await?;
+    /// Promotes `vector` in the route's flow. Without one, retries the route's promotion.
+    pub(super) async fn promote(&self, vector: Option<&str>, reason: &str) -> Performed {
+        let request = self.request(reason);
+        match self.create(vector, &request).await {
+            // A page asks what it would do before there is a comment.
+            Err(ProjectError::ConsentRequired { names, message, .. }) if self.store.is_dry() => {
+                let promotion = self.create(vector, &request.consenting_to(&names)).await?;
                 Ok(self.created(&promotion).await.with(Ok::<_, ProjectError>(vec![consent(&names, &message)])))
             }
             promoted => Ok(self.created(&promoted?).await),
         }
     }
 
-    pub(super) async fn created(&self, promotion: &Arc<VectorPromotion>) -> Done<Value> {
+    async fn create(&self, vector: Option<&str>, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
+        match vector {
+            Some(vector) => self.project().promote(&self.action.name, vector, request).await,
+            None => self.project().retry(&self.action.name, request).await,
+        }
+    }
+
+    async fn created(&self, promotion: &Arc<VectorPromotion>) -> Done<Value> {
         Box::pin(self.foresee(done(promotion), Subject::Promotion(&promotion.name_any()), &[])).await
     }
 

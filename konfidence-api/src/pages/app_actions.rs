@@ -100,7 +100,12 @@ fn of_flow(flow: &Flow) -> Vec<(&'static str, &'static str, String, Action)> {
     if let Some(newest) = flow.promotions().first()
         && newest.status.as_ref().is_some_and(|status| status.rejection.is_some())
     {
-        offers.push(("Offer again", "retry", newest.name_any(), action(Operation::Retry, &newest.name_any())));
+        offers.push((
+            "Offer again",
+            "retry",
+            newest.name_any(),
+            action(Operation::Retry(String::new()), &newest.name_any()),
+        ));
     }
     offers
 }

@@ -68,7 +68,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         let is_retriable = !matches!(Phase::of_promotion(promotion), Phase::Succeeded | Phase::Superseded);
         history.push((
             promotion,
-            if is_retriable { Some(can(Operation::Retry, &promotion.name_any()).await?) } else { None },
+            if is_retriable { Some(can(Operation::Retry(String::new()), &promotion.name_any()).await?) } else { None },
         ));
     }
     let is_suspended = flow.config.spec.suspend == Some(true);

@@ -134,9 +134,10 @@ async fn retry(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<
         None => (format!("Retry {subject}"), "Retry"),
     };
     let shown = vector(call, flow, chosen, &target(promotion), &Consent::NotAsked).await?;
-    let dialog =
-        Dialog::new(title, "It has to pass all gates anew.").body(html! { (unconfirmed(call, chosen)) (shown) });
-    let action = Action::new(Operation::Retry, &call.project, &promotion.name_any());
+    let dialog = Dialog::new(title, "It has to pass all gates anew.")
+        .body(html! { (unconfirmed(call, chosen)) (shown) })
+        .asking(note("comment", "Comment", false));
+    let action = Action::new(Operation::Retry(String::new()), &call.project, &promotion.name_any());
     dialog.sending(call, label, &action, Some(flow_tag(&flow.snapshot))).await
 }
 

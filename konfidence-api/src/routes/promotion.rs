@@ -46,8 +46,8 @@ pub(super) fn routes() -> Vec<Route> {
             }
         }),
         Route::post::<VectorPromotion, _>("Rejects a promotion", |_, body: Rejection| Operation::Reject(body.reason)),
-        Route::post::<VectorPromotion, _>("Promotes its vector again; takes the flow's etag", |_, Nothing {}| {
-            Operation::Retry
+        Route::post::<VectorPromotion, _>("Promotes its vector again; takes the flow's etag", |_, body: Retrying| {
+            Operation::Retry(body.comment.unwrap_or_default())
         }),
         Route::post::<VectorPromotion, _>("Creates the flow's next promotion", |_, body: Chosen| {
             Operation::Promote(body.vector, body.reason.unwrap_or_default())
@@ -73,6 +73,14 @@ struct Approving {
     comment: Option<String>,
     /// The hash of the findings of the impact that the approver accepts. Absent: the approval accepts none.
     accept: Option<String>,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Retrying {
+    /// A note for the record. It has to name what an approval of this vector would have to.
+    #[schemars(length(max = 1024))]
+    comment: Option<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -214,7 +222,8 @@ async fn promotions(call: Call) -> Answer<List<Item<VectorPromotion>>> {
 }
 
 async fn promotion(call: Call) -> Answer<View<VectorPromotion>> {
-    let operations = vec![Operation::Approve(String::new()), Operation::Reject(String::new()), Operation::Retry];
+    let operations =
+        vec![Operation::Approve(String::new()), Operation::Reject(String::new()), Operation::Retry(String::new())];
     View::of(&call, call.object().await?, operations).await
 }
 
