@@ -153,3 +153,23 @@ async fn w115_cancelling_deletes_the_run_once() {
     bakery.apply(&["rye"]);
     assert!(!bakery.starts("spelt").await);
 }
+
+#[tokio::test]
+async fn u119_the_outlook_of_a_group_names_what_it_still_waits_for() {
+    let bakery = Bakery::rolling().await;
+    let ahead = async |group| {
+        let facts = bakery.upgrades.outlook(&*bakery.get(&monday()).await, group).await.unwrap();
+        facts.into_iter().skip(1).map(|fact| fact.text).collect::<Vec<_>>()
+    };
+    let (start, suspended) = ("resources are upgraded from now on", "it waits until the run is resumed");
+    assert_eq!(ahead(None).await, [start]);
+    bakery.upgrades.suspend_run(&monday()).await.unwrap();
+    assert_eq!(ahead(Some("shops")).await, ["it waits for the end of trial", suspended]);
+    bakery.upgrades.resume_run(&monday()).await.unwrap();
+    bakery.apply(&["rye", "spelt"]);
+    bakery.reconcile().await;
+    assert_eq!(ahead(None).await, ["it waits for the approval of a group"]);
+    bakery.upgrades.approve_group(&monday(), "shops", "anna", None).await.unwrap();
+    assert_eq!(ahead(Some("shops")).await, [start]);
+    assert!(bakery.starts("wheat").await);
+}
