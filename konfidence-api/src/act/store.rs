@@ -133,7 +133,7 @@ impl Acting {
         StoreError::Conflict { object }
     }
 
-    /// Targets are not cached. They only decide whether an approval needs a comment, which a prediction does not ask.
+    /// Targets are not cached. They only decide whether an approval needs a comment, which a button does not ask.
     fn skips<K: Object>(&self) -> bool {
         self.is_dry() && K::kind(&()) == "DeploymentTarget"
     }
@@ -157,6 +157,12 @@ impl Acting {
         catch_up(&cached, number(&*written)).await;
         written
     }
+}
+
+/// Returns whether a read of `K` goes to the cluster. A button cannot afford that, but an open dialog can: a snapshot
+/// decides on a skip, and a target on the risks that a comment has to name.
+fn is_uncached<K: Object>() -> bool {
+    matches!(&*K::kind(&()), "ConfigMap" | "DeploymentTarget")
 }
 
 /// The resourceVersion of an object, if that is a number.
@@ -183,9 +189,7 @@ async fn catch_up<'a>(
 impl<K: Object> ObjectStore<K> for Acting {
     async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
         if let Some(rehearsing) = &self.0.rehearsing {
-            // One dialog can afford to read a snapshot, against which a skip is checked.
-            let is_snapshot = K::kind(&()) == "ConfigMap";
-            return if is_snapshot { self.0.cache.get(key).await } else { rehearsing.store.get(key).await };
+            return if is_uncached::<K>() { self.0.cache.get(key).await } else { rehearsing.store.get(key).await };
         }
         // Snapshots are not cached, and operations do without them for a caller who may not read them.
         if self.is_dry() && K::kind(&()) == "ConfigMap" {
@@ -205,7 +209,11 @@ impl<K: Object> ObjectStore<K> for Acting {
 
     async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
         if let Some(rehearsing) = &self.0.rehearsing {
-            return rehearsing.store.list(query).await;
+            return if is_uncached::<K>() {
+                self.0.cache.list(query).await
+            } else {
+                rehearsing.store.list(query).await
+            };
         }
         if self.skips::<K>() {
             return Ok(Listed::default());

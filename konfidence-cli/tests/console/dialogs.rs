@@ -21,9 +21,9 @@ const GRACE: Duration = Duration::from_millis(500);
 async fn each_dialog_of_the_demo_does_what_it_announced() {
     let server = Server::demo().await;
     let expected = "flows/approve flows/promote flows/reject flows/release flows/resume flows/retry flows/suspend \
-                    pipeline/approve pipeline/edit pipeline/new pipeline/promote \
-                    plans/resume plans/suspend runs/approve runs/cancel runs/resume runs/skip runs/suspend \
-                    stages/freeze stages/retry stages/rollback stages/unfreeze templates/refresh templates/resume templates/suspend";
+                    pipeline/approve pipeline/edit pipeline/new pipeline/promote pipeline/reject pipeline/withdraw \
+                    plans/resume plans/start plans/suspend runs/approve runs/cancel runs/resume runs/skip runs/suspend runs/unskip \
+                    stages/freeze stages/override stages/retry stages/rollback stages/unfreeze templates/refresh templates/resume templates/suspend";
     send_all(&server.api(), expected).await;
 }
 
@@ -32,7 +32,11 @@ async fn each_dialog_of_the_demo_does_what_it_announced() {
 async fn each_dialog_of_an_app_does_what_it_announced() {
     let home = tempfile::tempdir().unwrap();
     let (_shop, console) = shop(home.path(), 5).await;
-    send_all(&Api::new(&console), "apps/approve apps/freeze apps/rollback apps/unfreeze").await;
+    send_all(
+        &Api::new(&console),
+        "apps/approve apps/freeze apps/reject apps/retry apps/rollback apps/unfreeze versions/approve",
+    )
+    .await;
 }
 
 /// Sends dialogs until no new kind can be sent. Those of `expected` have to be among them.
@@ -42,13 +46,20 @@ async fn send_all(api: &Api, expected: &str) {
     for postponed in [&["cancel", "reject", "withdraw"][..], &[]] {
         loop {
             let before = sent.len();
-            for link in dialogs(api).await {
+            let mut links = dialogs(api).await;
+            while let Some(link) = links.pop() {
                 let kind = kind_of(&link);
                 if !sent.contains(&kind)
                     && !postponed.iter().any(|name| kind.ends_with(name))
                     && let Some(started) = take_turn(api, &link).await
                 {
                     starts += started;
+                    // A rollout can be paused only for as long as it lasts.
+                    if kind == "stages/retry" {
+                        let page = link.split('?').next().unwrap();
+                        tokio::time::sleep(GRACE).await;
+                        links.extend(["continue", "pause"].map(|name| format!("{page}?dialog={name}")));
+                    }
                     sent.insert(kind);
                 }
             }
@@ -68,9 +79,10 @@ async fn dialogs(api: &Api) -> Vec<String> {
         let html = api.send("GET", &page, "").await.text();
         for link in tags(&html, "a").filter_map(|tag| attribute(tag, "href")) {
             let is_ours = link.starts_with("/p/") || link.starts_with("/upgrade/");
-            // Only these two have buttons that no plain page has.
+            // Only these have buttons that no plain page has.
             let is_followed = !link.contains('?')
                 || link.contains("dialog=choose")
+                || link.contains("dialog=approve&of=")
                 || link.starts_with("/upgrade/runs/") && !link.contains("dialog=");
             if is_ours && seen.insert(link.clone()) && is_followed {
                 pages.push(link);
@@ -84,6 +96,7 @@ async fn dialogs(api: &Api) -> Vec<String> {
         (SEED, kind_of(link), link.split('?').next()).hash(&mut hasher);
         hasher.finish()
     });
+    links.reverse();
     links
 }
 
@@ -232,6 +245,12 @@ fn filled(dialog: &str) -> Value {
             (name, true, _) if !name.contains('.') => body[name] = "trial".into(),
             _ => {}
         }
+    }
+    // A user names in the comment what the dialog asks for, and nothing else.
+    let mut effects = tags(dialog, "li").filter_map(|tag| attribute(tag, "data-effect"));
+    if let Some(names) = effects.find_map(|it| Some(it.strip_prefix("warning consent ")?.to_owned())) {
+        body[tags(dialog, "textarea").find_map(|tag| attribute(tag, "name")).unwrap()] =
+            format!("releases {names}").into();
     }
     if !after.is_empty() {
         body["after"] = after.into();
