@@ -1,8 +1,10 @@
 //! The versions and candidates of a project that is released through git. Pages and routes both read them here, with the same permissions.
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::internal::reviews_of;
-use konfidence_sdk::project::versions::{Review, VersionTable};
+use konfidence_sdk::project::versions::{Cell, Review, Row, VersionTable};
 use konfidence_sdk::types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_sdk_git::project::internal::LandscapeStage;
@@ -28,6 +30,31 @@ pub(crate) async fn table(call: &Call, stages: &[LandscapeStage]) -> Answer<Vers
     let templates = read::visible(call, &call.project).await?;
     let promotions = read::visible(call, &call.project).await?;
     Ok(call.cached_project().versions_among(stages, &promotions, &gates, &templates).await?)
+}
+
+/// Keeps the rows that fit `filter`, with their notes and decisions.
+pub(crate) fn narrow(VersionTable { rows, notes, decisions, .. }: &mut VersionTable, filter: &str) {
+    rows.retain(|row| {
+        let texts = row.cells.iter().flatten().flat_map(|cell| {
+            [cell.version.clone(), cell.to_string(), if cell.is_frozen { "frozen".into() } else { String::new() }]
+        });
+        texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
+    });
+    notes.retain(|note| note.apps.is_empty() || rows.iter().any(|row| note.apps.iter().any(|app| app == row.app())));
+    let waiting = promotions_in(rows, |_| true);
+    decisions.retain(|review| waiting.contains(&*review.promotion));
+}
+
+/// Returns the names of the promotions that wait in some of the cells.
+pub(crate) fn promotions_in(rows: &[Row], is_wanted: fn(&Cell) -> bool) -> BTreeSet<&str> {
+    let cells = rows.iter().flat_map(|row| &row.cells).flatten().filter(|cell| is_wanted(cell));
+    cells.flat_map(|cell| &cell.next).filter_map(|next| next.promotion.as_deref()).collect()
+}
+
+/// Returns the stages in which releases wait for approval, first to last, each with their number.
+pub(crate) fn waiting_stages(table: &VersionTable) -> Vec<(&str, usize)> {
+    let number = |stage: &str| table.decisions.iter().filter(|review| review.stage == stage).count();
+    table.stages.iter().map(|stage| (&**stage, number(stage))).filter(|(_, number)| *number > 0).collect()
 }
 
 /// Returns what waits for the app and the stage that the route names.

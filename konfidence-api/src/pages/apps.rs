@@ -1,6 +1,6 @@
 //! The first page of a project that is released through git: its apps by stage, with the decisions in their cells (V40).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::internal::hide_settled_apps;
@@ -33,7 +33,7 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
     let frozen_columns: Vec<_> = (0..table.stages.len()).map(is_frozen).collect();
     let filter = call.parameter("filter").trim().to_lowercase();
     if !filter.is_empty() {
-        narrow(&mut table, &filter);
+        versions::narrow(&mut table, &filter);
     }
     // One promotion has a dialog of its own.
     let of = call.parameter("of");
@@ -96,25 +96,6 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
     Ok(Page::list("Versions", main).with(dialog))
 }
 
-/// Keeps the rows that fit `filter`, with their notes and decisions.
-fn narrow(VersionTable { rows, notes, decisions, .. }: &mut VersionTable, filter: &str) {
-    rows.retain(|row| {
-        let texts = row.cells.iter().flatten().flat_map(|cell| {
-            [cell.version.clone(), cell.to_string(), if cell.is_frozen { "frozen".into() } else { String::new() }]
-        });
-        texts.chain([row.name.clone()]).any(|text| text.to_lowercase().contains(filter))
-    });
-    notes.retain(|note| note.apps.is_empty() || rows.iter().any(|row| note.apps.iter().any(|app| app == row.app())));
-    let waiting = promotions_in(rows, |_| true);
-    decisions.retain(|review| waiting.contains(&*review.promotion));
-}
-
-/// Returns the names of the promotions that wait in some of the cells.
-pub(super) fn promotions_in(rows: &[Row], is_wanted: fn(&Cell) -> bool) -> BTreeSet<&str> {
-    let cells = rows.iter().flat_map(|row| &row.cells).flatten().filter(|cell| is_wanted(cell));
-    cells.flat_map(|cell| &cell.next).filter_map(|next| next.promotion.as_deref()).collect()
-}
-
 /// Returns the dialog about the promotion that the URL names.
 pub(super) async fn dialog(call: &Call) -> Answer<Option<Dialog>> {
     let of = call.parameter("of");
@@ -132,7 +113,7 @@ pub(super) async fn dialog(call: &Call) -> Answer<Option<Dialog>> {
 }
 
 fn review_all(call: &Call, table: &VersionTable) -> Markup {
-    html! { @if let Some((stage, number)) = reviews::waiting_stages(table).last() {
+    html! { @if let Some((stage, number)) = versions::waiting_stages(table).last() {
         a.button.primary href=(here(call, &[("dialog", "approve"), ("in", stage)])) data-opens {
             "Review " (plural(*number, "release")) " for " (stage) "…"
         }

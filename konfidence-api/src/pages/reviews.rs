@@ -19,6 +19,7 @@ use crate::act::{Action, Can, Operation, Rehearsed};
 use crate::digest::digest;
 use crate::problem::Answer;
 use crate::read::{Call, tag};
+use crate::versions::{promotions_in, waiting_stages};
 
 /// Maximum number of promotions in one dialog.
 pub(super) const MAX_REVIEWED: usize = 50;
@@ -138,23 +139,17 @@ pub(super) fn show(call: &Call, review: &Review) -> Markup {
     }
 }
 
-/// Returns the stages in which releases wait for approval, first to last, each with their number.
-pub(super) fn waiting_stages(table: &VersionTable) -> Vec<(&str, usize)> {
-    let number = |stage: &str| table.decisions.iter().filter(|review| review.stage == stage).count();
-    table.stages.iter().map(|stage| (&**stage, number(stage))).filter(|(_, number)| *number > 0).collect()
-}
-
 /// Returns the dialog for the decisions of `table` in one stage. The script sends one approval for each box that is ticked.
 pub(super) async fn several(call: &Call, stages: &[LandscapeStage], table: &VersionTable) -> Answer<Dialog> {
     let (waiting, asked) = (waiting_stages(table), call.parameter("in"));
-    let Some(&(stage, _)) = waiting.iter().rfind(|(stage, _)| asked.is_empty() || *stage == asked) else {
+    let Some(&(stage, number)) = waiting.iter().rfind(|(stage, _)| asked.is_empty() || *stage == asked) else {
         return Ok(Dialog::gone("what you wanted to review"));
     };
     let whole = call.cached_project().review_stage(stage, &[]).await?;
     let is_shown = |review: &&Review| table.decisions.iter().any(|shown| shown.promotion == review.promotion);
     let offered: Vec<_> = whole.reviews.iter().filter(is_shown).map(|review| (review, None)).collect();
     let left_out = whole.left_out.iter().map(|it| (&it.review, Some(&*it.reason)));
-    let frozen = apps::promotions_in(&table.rows, |cell| cell.is_frozen);
+    let frozen = promotions_in(&table.rows, |cell| cell.is_frozen);
     let (mut sections, mut keys) = (Vec::new(), String::new());
     for (review, reason) in offered.iter().copied().take(MAX_REVIEWED).chain(left_out.take(MAX_REVIEWED)) {
         let key = Key::<VectorPromotion>::new(&*call.project, &*review.promotion);
@@ -175,7 +170,7 @@ pub(super) async fn several(call: &Call, stages: &[LandscapeStage], table: &Vers
     let any = Action::new(Operation::Approve(String::new()), &call.project, "");
     let can = any.lacking(call).await?.map_or_else(Can::yes, Can::not);
     let rehearsed = Rehearsed { can, object: Value::Null, effects: Vec::new(), expect: None };
-    let title = format!("Review {} for {stage}", plural(sections.len(), "release"));
+    let title = format!("Review {} for {stage}", plural(number, "release"));
     let dialog =
         Dialog::new(title, "Those with a warning are not ticked.").body(body).asking(note("comment", "Comment", false));
     Ok(dialog.rehearsed("Approve the ticked", &any, Some(digest(keys)), rehearsed))

@@ -6,17 +6,18 @@ use std::sync::Arc;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::{StageState, Versions};
 use konfidence_sdk::registry::vector::{Component, Content};
-use konfidence_sdk::types::history::{Release, StageHistory};
-use konfidence_sdk::types::{SourceRef, VectorPromotion, VectorTemplate};
+use konfidence_sdk::types::history::Release;
+use konfidence_sdk::types::{SourceRef, VectorPromotion};
 use konfidence_sdk_core::promotion::{is_version, split_vector};
 use maud::{Markup, html};
 
+use super::Page;
 use super::differences::Differences;
 use super::links::{end_link, end_name};
 use super::parts::{ACTIVE, DONE, FAILED, NOTE, card, here, nothing, table, title};
 use super::text::{Marks, at, ends, reference, sentence};
-use super::{Page, states};
 use crate::problem::{Answer, Problem};
+use crate::read::vectors::{are_related, require_known};
 use crate::read::{self, Call, PlacedStage, histories, serving_vector};
 
 /// Maximum number of places and of offered vectors.
@@ -74,39 +75,6 @@ pub(super) fn components(call: &Call, vector: &str) -> Markup {
             ),
         },
     )
-}
-
-/// Returns whether two vectors are versions of one application. Those of all apps begin alike, and differ in their components.
-fn are_related(one: &str, other: &str) -> bool {
-    let named = Versions::in_name(one).zip(Versions::in_name(other));
-    split_vector(one).map(|it| it.0) == split_vector(other).map(|it| it.0)
-        && named.is_none_or(|(one, other)| one.iter().any(|(name, _)| other.get(name).is_some()))
-}
-
-/// Refuses a vector that neither the project nor its registry knows. The cheapest sources are asked first.
-async fn require_known(call: &Call, stages: &[PlacedStage], vector: &str) -> Answer<()> {
-    let mut all = read::visible::<StageHistory>(call, &call.project).await?;
-    let has = |history: &StageHistory| history.spec.releases.iter().any(|release| release.vector == vector);
-    if stages.iter().any(|placed| place(call, placed, &[], vector).is_some())
-        || all.iter().any(|history| has(history))
-        || call.list::<VectorPromotion>().await?.iter().any(|promotion| promotion.spec.vector == vector)
-        || read::visible::<VectorTemplate>(call, &call.project).await?.iter().any(|it| states::latest(it) == vector)
-    {
-        return Ok(());
-    }
-    let Err(unread) = call.service.registries.vector(call, vector).wait().await else { return Ok(()) };
-    all.retain(|it| histories::may_be_cut(it) && it.spec.releases.iter().any(|it| are_related(&it.vector, vector)));
-    for (number, history) in all.into_iter().enumerate() {
-        if number == MAX_LISTED || has(&*histories::complete(call, history).await?) {
-            return Ok(());
-        }
-    }
-    let registry = if Versions::in_name(vector).is_some() {
-        String::new()
-    } else {
-        format!(", and no registry has shown it: {}", unread.detail)
-    };
-    Err(Problem::new(404, "not-found", format!("the project {} has no vector {vector}{registry}", call.project)))
 }
 
 /// Lists the Stages that have or had a vector. Older releases cost a request for each Stage, so the user asks for them.

@@ -18,6 +18,7 @@ mod registries;
 mod search;
 mod service;
 mod stages;
+pub(crate) mod vectors;
 mod watch;
 
 use std::sync::Arc;

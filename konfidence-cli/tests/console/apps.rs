@@ -95,8 +95,9 @@ async fn w137_an_app_is_released_from_its_own_page() {
     browser.sees("main", &["rejected by anna"]).await;
     browser.click(".stages", "", "Offer again").await;
     browser.sees("dialog h2", &["postgres", "17.2"]).await;
-    // A database's major version needs the consent that the dialog names.
-    let warning = browser.sees("dialog [data-effect^='warning consent']", &["releases 17.2@"]).await;
+    // A database's major version needs the consent that the refusal names.
+    browser.click("dialog footer", "", "Offer again").await;
+    let warning = browser.sees("#refusal", &["releases 17.2@"]).await;
     browser.fill("#note", &warning[warning.find("releases 17.2@").unwrap()..].replace('\'', " ")).await;
     browser.confirm("Offer again").await;
     browser.sees(".stages", &["Waits for approval"]).await;

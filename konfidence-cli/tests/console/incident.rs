@@ -49,6 +49,7 @@ async fn override_and_unfreeze_act_on_what_they_name() {
     browser.sees(PROD, &["Frozen"]).await;
     open("/p/shop/versions?dialog=approve").await;
     browser.sees("th", &["prod", "Frozen"]).await;
+    browser.sees("dialog", &["Review 2 releases for prod", "Left out: it replaces a hotfix"]).await;
     browser.sees(".reviewed", &["web to prod", "Frozen", "gatekeeper"]).await;
     decide("Approve", "After the sale").await;
     browser.sees("#toast", &["web", "waits for a gatekeeper"]).await;
