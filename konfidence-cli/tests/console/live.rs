@@ -112,7 +112,8 @@ async fn a_dialog_stops_when_its_subject_changes(browser: &Browser, project: &Pr
 
     browser.open(&project.page("/flows/dev-to-test?dialog=promote&of=bakery//menu:3")).await;
     browser.sees("dialog", &["becomes #4"]).await;
-    project.publish("menu:4").await;
+    // One write, so that no page is rendered halfway through the change.
+    project.api.post(&project.route("/flows/dev-to-test/promote"), "*", json!({"vector": "bakery//menu:4"})).await.ok();
     browser.sees("#refusal", &["has changed since you opened"]).await;
     browser.sees("dialog", &["becomes #4"]).await;
     assert_eq!(browser.eval(state).await, json!([true, ""]));

@@ -106,7 +106,7 @@ impl Api {
     async fn open(&self, method: &str, target: &str, body: String) -> Response<Incoming> {
         let mut request = Request::builder().method(method).uri(format!("{}{target}", self.origin));
         for (name, value) in &self.headers {
-            request = request.header(name, value);
+            request = request.header(name, value.as_bytes());
         }
         let response = timeout(TIMEOUT, self.client.request(request.body(body.into()).expect("a request"))).await;
         response.expect("an answer in time").unwrap_or_else(|error| panic!("{method} {target}: {error:?}"))
