@@ -240,7 +240,7 @@ fn filled(dialog: &str) -> Value {
             }
             ("mode", _, true) => body["mode"] = value(tag).into(),
             ("environment", true, _) => {
-                body["environment"] = tags(dialog, "option").find_map(|it| attribute(it, "data-key")).into()
+                body["environment"] = tags(dialog, "option").find_map(|it| attribute(it, "data-key")).into();
             }
             (name, true, _) if !name.contains('.') => body[name] = "trial".into(),
             _ => {}
