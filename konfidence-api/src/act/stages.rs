@@ -154,17 +154,17 @@ impl Performer<'_> {
     /// Promotes `vector` in the route's flow. Without one, retries the route's promotion.
     pub(super) async fn promote(&self, vector: Option<&str>, reason: &str) -> Performed {
         let request = self.request(reason);
-        match self.create(vector, &request).await {
+        match self.ask_for(vector, &request).await {
             // A page asks what it would do before there is a comment.
             Err(ProjectError::ConsentRequired { names, message, .. }) if self.store.is_dry() => {
-                let promotion = self.create(vector, &request.consenting_to(&names)).await?;
+                let promotion = self.ask_for(vector, &request.consenting_to(&names)).await?;
                 Ok(self.created(&promotion).await.with(Ok::<_, ProjectError>(vec![consent(&names, &message)])))
             }
             promoted => Ok(self.created(&promoted?).await),
         }
     }
 
-    async fn create(&self, vector: Option<&str>, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
+    async fn ask_for(&self, vector: Option<&str>, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
         match vector {
             Some(vector) => self.project().promote(&self.action.name, vector, request).await,
             None => self.project().retry(&self.action.name, request).await,

@@ -40,7 +40,7 @@ impl Tour {
     }
 }
 
-/// W17, W63, W69, W71, W74, W75, W76, W77, W79, W107, W121, W122, W123, W124, W125, W126, W127, W131, W132, W133, W134, W135, W142
+/// W17, W63, W69, W71, W74, W75, W76, W77, W79, W107, W121, W122, W123, W124, W125, W126, W127, W131, W132, W133, W134, W135, W142, W147
 #[tokio::test]
 async fn every_page_and_action_of_the_demo_works() {
     let Some(packages) = Packages::fetch("the console in a browser") else { return };
@@ -202,7 +202,6 @@ async fn upgrading(tour: &Tour) {
         .await;
     assert_eq!(late.outcome(), "409 already-approved");
     tour.act("Suspend", "starts no further resource", "Suspend").await;
-    // W147
     let page = async |path| api.send("GET", path, "").await.text();
     let (plan, run) = (page("/upgrade/plans/ovens").await, page("/upgrade/runs/ovens-winter").await);
     assert!(plan.contains("Run suspended") && run.contains("The run is suspended") && !run.contains("spec.suspend"));
