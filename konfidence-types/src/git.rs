@@ -27,6 +27,10 @@ pub const RELEASE_FAILED: &str = "ReleaseFailed";
 /// The reason of [`UNREADY`] while a workload has another version, and git cannot be read to see whether someone committed that.
 pub const GIT_NOT_READ: &str = "GitNotRead";
 
+/// The condition of a project's VectorTemplate that says whether `konfidence.yaml` on the branch is the applied one. Its reason is
+/// `Applied` or `FileDiffers`.
+pub const FILE_APPLIED: &str = "FileApplied";
+
 /// On a project's namespace: what its stages may write and observe. Absent: nothing.
 pub const GIT_ACCESS: Extension<Vec<GitAccess>> = Extension::new("konfidence.cloud/git-access");
 
@@ -141,6 +145,7 @@ pub struct GitApp {
     #[schemars(length(max = 32), inner(length(max = 340)))]
     pub shared: Vec<String>,
     /// An HTTPS page with the changes of the app's source code, in which `{component}`, `{from}` and `{to}` are replaced.
+    /// `{fromCommit}` and `{toCommit}` stand for the commits within those two tags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 500))]
     pub changes: Option<String>,
@@ -158,6 +163,10 @@ pub struct GitApp {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100), inner(length(min = 1, max = 300)))]
     pub stage_specific: Vec<String>,
+    /// The team that owns the app. While the Stage's label `konfidence.cloud/team` differs, only reverts and rollbacks are committed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 49), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub team: Option<String>,
 }
 
 /// One value in a file that holds a component's version.
@@ -200,6 +209,9 @@ pub struct GitAccess {
     /// Further files that may be written. `*` stands for a part of one name, and `**` for any folders.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub patterns: Vec<String>,
+    /// Patterns of the files that `patterns` does not grant. `paths` still does.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub except: Vec<String>,
     /// The objects that may be observed, as `KIND/NAMESPACE/NAME`. The name may be `*`. `Pod/NAMESPACE/*` stands for
     /// the workloads and pods of a namespace.
     pub observe: Vec<String>,

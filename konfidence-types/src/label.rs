@@ -23,3 +23,6 @@ pub const ADOPTABLE_BY: &str = "konfidence.cloud/adoptable-by";
 
 /// Namespace: it may hold the data of an application, so Konfidence never deletes it (D21).
 pub const KEEP: &str = "konfidence.cloud/keep";
+
+/// Stage: the team that owns its app. Policies select it, so only an admin may set or change it (G80, G85).
+pub const TEAM: &str = "konfidence.cloud/team";

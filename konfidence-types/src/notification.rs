@@ -40,7 +40,8 @@ pub struct NotifierSpec {
     pub type_: Receiver,
     /// A Secret of the same namespace with the key `url`, and for a webhook `signingSecret`.
     pub secret_ref: SecretRef,
-    /// Some of `NeedsApproval`, `Serves`, `Failed`, `Aborted`, `RolledBack` and `Overridden`. Absent: all.
+    /// Some of `NeedsApproval`, `NeedsReport`, `Serves`, `Failed`, `Aborted`, `RolledBack`, `Overridden` and `FileDiffers`.
+    /// Absent: all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub events: Vec<Occasion>,
@@ -51,6 +52,10 @@ pub struct NotifierSpec {
         inner(length(max = 128), regex(pattern = r"^((Order|[-a-z0-9.]+)/)?([-a-z0-9.]+|\*)$"))
     )]
     pub stages: Vec<String>,
+    /// The teams whose Stages it covers. With `stages`, a Stage has to fit both. Absent: all, and what belongs to no team.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(max = 49), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$")))]
+    pub teams: Vec<String>,
     /// The upgrade plans whose runs it covers too, or `*`. They belong to no project.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 253)))]
@@ -60,8 +65,8 @@ pub struct NotifierSpec {
 impl NotifierSpec {
     /// Sends everything to the receiver whose URL is in the Secret `secret`.
     pub fn new(type_: Receiver, secret: impl Into<String>) -> Self {
-        let (events, stages, upgrade_plans) = Default::default();
-        Self { type_, secret_ref: SecretRef { name: secret.into() }, events, stages, upgrade_plans }
+        let (events, stages, teams, upgrade_plans) = Default::default();
+        Self { type_, secret_ref: SecretRef { name: secret.into() }, events, stages, teams, upgrade_plans }
     }
 }
 
@@ -91,6 +96,10 @@ pub enum Occasion {
     Overridden,
     /// Something waits for a person.
     NeedsApproval,
+    /// A check `reported` has begun to wait for its report.
+    NeedsReport,
+    /// `konfidence.yaml` on the project's branch differs from the applied one.
+    FileDiffers,
     /// A release has all traffic, or an upgrade is complete.
     #[default]
     Serves,
@@ -111,6 +120,9 @@ pub struct Notice {
     /// The stage as `LANDSCAPE/NAME` or `Order/NAME`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub stage: String,
+    /// The team that owns the stage.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub team: String,
     /// The vector.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub vector: String,
@@ -124,6 +136,9 @@ pub struct Notice {
     /// The URL of the pull request that waits for a merge. The message then links to that, and not to `page`.
     #[serde(default, rename = "pullRequest", skip_serializing_if = "String::is_empty")]
     pub pull_request: String,
+    /// Links to the changes of the source code that the vector brings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<String>,
 }
 
 /// The state of the delivery. Its ids and its outbox are stored before anything is sent.
@@ -175,6 +190,9 @@ pub struct Selection {
     pub events: Vec<Occasion>,
     /// Its `spec.stages`.
     pub stages: Vec<String>,
+    /// Its `spec.teams`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<String>,
     /// Its `spec.upgradePlans`.
     pub upgrade_plans: Vec<String>,
 }

@@ -96,6 +96,11 @@ impl Stage {
     pub fn active(&self) -> Option<&ActiveVector> {
         self.status.as_ref()?.active()
     }
+
+    /// Returns the team that its label `konfidence.cloud/team` names.
+    pub fn team(&self) -> Option<&str> {
+        self.metadata.labels.as_ref()?.get(crate::label::TEAM).map(String::as_str).filter(|team| !team.is_empty())
+    }
 }
 
 /// A reference to a `VectorDeployment`.

@@ -11,7 +11,8 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
-use konfidence_sdk_core::release::versions::{VERSIONS, tag};
+use konfidence_sdk_core::release::links::{is_link, source_key};
+use konfidence_sdk_core::release::versions::VERSIONS;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
@@ -60,11 +61,6 @@ pub(crate) fn adoptable(
 pub(crate) fn name_of_hotfix(component: &str, version: &str) -> String {
     let tag = version.split('@').next().filter(|tag| !tag.is_empty());
     format!("{component}={}", tag.unwrap_or(version))
-}
-
-/// Returns the key of a version in the `sources` of a ledger.
-pub(crate) fn source_key(component: &str, version: &str) -> String {
-    format!("{component}={}", tag(version))
 }
 
 /// Returns the versions in a vector's name, if it has that form.
@@ -151,11 +147,7 @@ impl ReadVector {
             let keyring = &keyring;
             // Labels that cannot be read cost a link, and hold no release up.
             labels.push(async move {
-                let url = provenance::commit(registry, keyring, &image)
-                    .await
-                    .ok()??
-                    .url
-                    .filter(|url| crate::review::is_link(url))?;
+                let url = provenance::commit(registry, keyring, &image).await.ok()??.url.filter(|url| is_link(url))?;
                 Some((source_key(&component.name, &component.version), url))
             });
         }

@@ -113,6 +113,12 @@ pub struct Approvals {
     /// True: the user who asked for the promotion does not count.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exclude_requester: bool,
+    /// True: only members of `groups` may approve or promote at all. Such a gate holds no rollback.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exclusive: bool,
+    /// True: it is open for a promotion that needs no approval, and that no person has asked for or approved.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub except_automatic: bool,
 }
 
 /// A Stage that has to serve a vector first.

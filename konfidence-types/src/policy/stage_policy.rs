@@ -4,7 +4,7 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use super::{Gate, LABEL, Rollout};
-use crate::{Condition, schema};
+use crate::{Condition, Stage, schema};
 
 /// The Stages of a policy, their gates and their rollout.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -61,15 +61,39 @@ pub struct PolicyTarget {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 49), regex(pattern = LABEL)))]
     pub stages: Vec<String>,
+    /// Only the Stages whose label `konfidence.cloud/team` has this value. Absent: those of any team, or of none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 49), regex(pattern = LABEL))]
+    pub team: Option<String>,
+    /// The teams whose Stages it leaves out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 128), inner(length(max = 49), regex(pattern = LABEL)))]
+    pub except_teams: Vec<String>,
 }
 
 impl PolicyTarget {
     /// Names `stages` of `landscape`, or all of them if the list is empty.
     pub fn new(landscape: impl Into<String>, stages: Vec<String>) -> Self {
-        Self { landscape: landscape.into(), stages }
+        Self { landscape: landscape.into(), stages, ..Self::default() }
     }
 
-    /// Returns whether it includes a Stage.
+    /// Names the Stages of `team` in `landscape`, also those that are created later.
+    pub fn of_team(landscape: impl Into<String>, team: impl Into<String>) -> Self {
+        Self { landscape: landscape.into(), team: Some(team.into()), ..Self::default() }
+    }
+
+    /// Returns whether it includes `stage`, which is in `landscape`, by both its name and its team.
+    pub fn selects(&self, landscape: &str, stage: &Stage) -> bool {
+        self.covers(landscape, stage.metadata.name.as_deref().unwrap_or_default()) && self.includes_team(stage.team())
+    }
+
+    /// Returns whether it includes the Stages of `team`, or with `None` those without a team.
+    pub fn includes_team(&self, team: Option<&str>) -> bool {
+        self.team.as_deref().is_none_or(|own| team == Some(own))
+            && team.is_none_or(|team| self.except_teams.iter().all(|excepted| excepted != team))
+    }
+
+    /// Returns whether it includes a Stage by its name. Unlike [`selects`](Self::selects), this ignores teams.
     pub fn covers(&self, landscape: &str, stage: &str) -> bool {
         self.landscape == landscape && (self.stages.is_empty() || self.stages.iter().any(|name| name == stage))
     }

@@ -7,15 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use konfidence_types::Stage;
 use konfidence_types::extension::Extension;
-use konfidence_types::policy::Rollout;
-use kube::Resource;
+use konfidence_types::policy::{Outcome, Rollout};
+use kube::{Resource, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Marked;
 use super::configuration::Comparison;
 use super::failures::{DroppedStore, FailedVersion};
 use super::outages::Outage;
+use super::{Abort, Marked, wanted_generation_of};
+use crate::release::ids::vector_id;
 use crate::release::versions::{Versions, committed_changes};
 
 /// Stage: written by the domain `git`.
@@ -280,18 +281,65 @@ impl Ledger {
 /// Name of the annotation in which policy keeps the progress of a Stage's rollout.
 pub(crate) const ROLLOUT_PROGRESS: &str = "konfidence.cloud/rollout";
 
+/// The part of that annotation which other domains read.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Progress {
+    #[serde(default)]
+    id: String,
+    #[serde(default)]
+    activation: String,
+    rollout: Rollout,
+    /// From 1. It is 0 during the deployment, and beyond the steps during the watch.
+    step: usize,
+    entered: Option<Timestamp>,
+    has_ended: bool,
+    #[serde(default)]
+    is_watched: bool,
+    #[serde(default)]
+    readings: Vec<Reading>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Reading {
+    name: String,
+    outcome: Outcome,
+}
+
+const PROGRESS: Extension<Progress> = Extension::new(ROLLOUT_PROGRESS);
+
+/// The checks of a vector whose pods run, and which is not active yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunningChecks {
+    /// What identifies the current step of this attempt.
+    pub attempt: String,
+    /// When that step began. `None` while a gate or a pause holds it.
+    pub since: Option<Timestamp>,
+    /// The checks `reported` of that step that have not passed. A report for them is accepted now.
+    pub awaited_reports: Vec<String>,
+}
+
+/// Returns the checks of the vector that `stage` asks for, once its pods run and until its steps have ended.
+pub fn running_checks(stage: &Stage) -> Option<RunningChecks> {
+    let progress = stage.value(&PROGRESS).filter(|it| !it.has_ended && !it.is_watched)?;
+    let id = vector_id(&stage.name_any(), &stage.spec.vector, wanted_generation_of(stage));
+    // Policy stores a reading only once delivery has programmed the step, and from then on it accepts a report.
+    let has_begun = progress.step > 1 || !progress.readings.is_empty();
+    if progress.id != id || !has_begun || Abort::of(stage, &stage.spec.vector).is_some() {
+        return None;
+    }
+    let is_reported = |name: &str| progress.rollout.checks.iter().any(|it| it.name == name && it.reported.is_some());
+    let awaited = progress.readings.iter().filter(|it| it.outcome != Outcome::Passed && is_reported(&it.name));
+    Some(RunningChecks {
+        attempt: format!("{}/{}", progress.activation, progress.step),
+        since: progress.entered,
+        awaited_reports: awaited.map(|reading| reading.name.clone()).collect(),
+    })
+}
+
 /// Returns the names of the checks that the vector which `stage` asks for has yet to pass (V125).
 pub fn pending_checks(stage: &Stage) -> BTreeSet<String> {
-    #[derive(Serialize, Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Progress {
-        rollout: Rollout,
-        /// From 1. It is 0 during the deployment, and beyond the steps during the watch.
-        step: usize,
-        has_ended: bool,
-    }
-    let progress = stage.value(&Extension::<Progress>::new(ROLLOUT_PROGRESS));
-    let Some(Progress { rollout, step, has_ended: false }) = progress else { return BTreeSet::new() };
+    let Some(Progress { rollout, step, has_ended: false, .. }) = stage.value(&PROGRESS) else { return BTreeSet::new() };
     let of_steps = rollout.steps.into_iter().skip(step.saturating_sub(1)).flat_map(|step| step.checks);
     of_steps.chain(rollout.watch.into_iter().flat_map(|watch| watch.checks)).collect()
 }

@@ -13,7 +13,7 @@ const KNOWN: &str = "aborted accepted activated active-checks adoptable-by adopt
     require-source-active require-source-rollout requires-approval resume resume-with retries returned rollback \
     rolled-back rollout route-written-at served services source-active source-version taken-back test unproven vector \
     vector-ref verified written adoption git-app in-git offer passed versions held known-withdrawals version-history \
-    failed-vectors overtaken-allowance rejected rollback-from rollback-requested rollback-started";
+    failed-vectors overtaken-allowance rejected rollback-from rollback-requested rollback-started applied-file";
 
 /// Maximum number of warnings for one object.
 const MAX_WARNINGS: usize = 3;

@@ -172,7 +172,9 @@ async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
     for stage in names_of(read, changed.key.namespace(), changed.key.name()).await? {
         let project = &*stage.project;
         let marked = changed.readable().and_then(|it| it.value(&MARK)).unwrap_or_default().policies.into_keys();
-        let covering = policies_of(read, &stage).await?.into_iter().map(|policy| policy.name);
+        let mut covering = policies_of(read, &stage).await?;
+        covering.retain(|policy| changed.readable().is_none_or(|it| policy.target.includes_team(it.team())));
+        let covering = covering.into_iter().map(|policy| policy.name);
         units.extend(marked.chain(covering).map(|name| Unit::Policy(Key::new(project, name))));
         for policy in read.list(&Query::within(project).by(POLICIES_BY_UPSTREAM, stage.to_string())).await?.items {
             units.extend(covered(read, project, &policy.spec.target).await?);

@@ -118,11 +118,11 @@ pub(super) async fn stages_of(
     for name in &target.stages {
         stages.extend(read.get(&Key::<Stage>::new(&namespace, name)).await?.found().cloned());
     }
-    stages.retain(|stage| stage.metadata.deletion_timestamp.is_none());
+    stages.retain(|stage| stage.metadata.deletion_timestamp.is_none() && target.includes_team(stage.team()));
     Ok(Some(stages))
 }
 
-/// Returns the policies that cover a Stage.
+/// Returns the policies that cover a Stage by its name, whatever its team is.
 pub(super) async fn policies_of(read: &Read<'_>, stage: &StageName) -> Result<Vec<Policy>, StoreError> {
     let covers = |target: &PolicyTarget| target.covers(&stage.landscape, &stage.name);
     let mut listed = read.list(&Query::within(&stage.project).by(POLICIES_BY_LANDSCAPE, &stage.landscape)).await?;
@@ -140,7 +140,7 @@ pub(super) async fn guarded(read: &Read<'_>, project: &str) -> Result<BTreeMap<S
 }
 
 /// Returns the policies that the mark or the Namespace names for a Stage and that no longer cover it: those that are missing (G10),
-/// and those of the mark that were lifted or moved.
+/// and those of the mark that were lifted or moved. One that has only left the Stage to its team's policy is neither (G80).
 async fn departed(
     read: &Read<'_>,
     name: &StageName,
@@ -150,7 +150,7 @@ async fn departed(
     ablate!(ForgetsMissingPolicies => return Ok(Default::default()));
     let (marked, mut named) =
         (stage.value(&MARK).unwrap_or_default().policies, guarded(&read.not_live(), &name.project).await?);
-    named.retain(|_, target| target.covers(&name.landscape, &name.name));
+    named.retain(|_, target| target.selects(&name.landscape, stage));
     let (mut missing, mut lifted) = (BTreeSet::new(), BTreeMap::new());
     for policy in marked.keys().chain(named.keys()).collect::<BTreeSet<_>>() {
         if present.iter().any(|it| it.name == *policy) {
@@ -160,8 +160,18 @@ async fn departed(
         let is_missing = match &seen {
             Seen::Found(it) if it.spec.lifted => false,
             // It has appeared since the list, which must not open the Stage for a moment.
-            Seen::Found(it) if it.spec.target.covers(&name.landscape, &name.name) => true,
-            // Nor must a misspelt edit of its target.
+            Seen::Found(it) if it.spec.target.selects(&name.landscape, stage) => true,
+            // Nor must a misspelt edit of its team, or of the rest of its target.
+            Seen::Found(it) if it.spec.target.covers(&name.landscape, &name.name) => {
+                let is_edited = marked.get(policy).is_some_and(|version| *version != Policy::of(it).version);
+                let is_misspelt = is_edited
+                    && it.spec.target.team.is_some()
+                    && stages_of(read, &name.project, &it.spec.target).await?.is_none_or(|found| found.is_empty());
+                if !is_misspelt {
+                    continue;
+                }
+                true
+            }
             Seen::Found(it) => {
                 marked.contains_key(policy)
                     && stages_of(read, &name.project, &it.spec.target)
@@ -185,6 +195,7 @@ async fn departed(
 pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Option<StageView>, StoreError> {
     let Some(stage) = stage(read, name).await? else { return Ok(None) };
     let (cached, project, mut policies) = (read.not_live(), &*name.project, policies_of(read, name).await?);
+    policies.retain(|policy| policy.target.includes_team(stage.team()));
     for policy in &mut policies {
         mistakes::examine(&cached, project, policy).await?;
         mistakes::examine_for(&cached, project, &stage, policy).await?;

@@ -133,10 +133,11 @@ fn of_gate(gate: &Gate) -> Option<String> {
             gate.name
         ));
     }
-    gate.approvals
-        .as_ref()
-        .filter(|it| it.required < 1)
-        .map(|_| format!("gate {} requires no vote; require at least 1", gate.name))
+    let approvals = gate.approvals.as_ref()?;
+    if approvals.exclusive && approvals.groups.is_empty() {
+        return Some(format!("gate {} is exclusive, but names no groups; add `groups`", gate.name));
+    }
+    (approvals.required < 1).then(|| format!("gate {} requires no vote; require at least 1", gate.name))
 }
 
 fn of_rollout(rollout: &Rollout) -> Option<String> {
@@ -203,12 +204,28 @@ async fn second_rollout(read: &Read<'_>, project: &str, policy: &Policy) -> Resu
         return Ok(None);
     }
     let own = &policy.target;
-    let overlaps = |other: &PolicyTarget| {
-        own.stages.is_empty() || own.stages.iter().any(|name| other.covers(&own.landscape, name))
-    };
-    let others = read.list(&Query::within(project).by(POLICIES_BY_LANDSCAPE, &own.landscape)).await?.items;
-    let other = others.iter().find(|it| {
-        it.spec.rollout.is_some() && !it.spec.lifted && overlaps(&it.spec.target) && it.name_any() != policy.name
-    });
-    Ok(other.map(|other| format!("policy {} has a rollout for the same Stage; keep one of the two", other.name_any())))
+    for other in read.list(&Query::within(project).by(POLICIES_BY_LANDSCAPE, &own.landscape)).await?.items {
+        let is_rival = other.spec.rollout.is_some() && !other.spec.lifted && other.name_any() != policy.name;
+        if is_rival && overlap(read, project, own, &other.spec.target).await? {
+            let name = other.name_any();
+            return Ok(Some(format!("policy {name} has a rollout for the same Stage; keep one of the two")));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns whether two targets in one landscape share a Stage. With teams, only a Stage that exists can show that.
+async fn overlap(read: &Read<'_>, project: &str, own: &PolicyTarget, other: &PolicyTarget) -> Result<bool, StoreError> {
+    let shares_name = own.stages.is_empty() || own.stages.iter().any(|name| other.covers(&own.landscape, name));
+    if !shares_name || [own, other].iter().all(|it| it.team.is_none() && it.except_teams.is_empty()) {
+        return Ok(shares_name);
+    }
+    // This spares the list for the policies of a set-up, which never share a team.
+    let team = own.team.as_deref().or(other.team.as_deref());
+    if !own.includes_team(team) || !other.includes_team(team) {
+        return Ok(false);
+    }
+    let (listed, rest) = if own.stages.is_empty() { (other, own) } else { (own, other) };
+    let stages = load::stages_of(read, project, listed).await?.unwrap_or_default();
+    Ok(stages.iter().any(|stage| rest.selects(&own.landscape, stage)))
 }

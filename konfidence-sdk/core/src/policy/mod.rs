@@ -54,7 +54,7 @@ pub use crate::marks::{has_gone_back, is_active};
 /// What `Project` needs for a set-up, and the steps of its approvals. It is not promised to other programs.
 #[doc(hidden)]
 pub mod internal {
-    pub use super::operations::{accept_adoption, accept_findings, cast_vote};
+    pub use super::operations::{accept_adoption, accept_findings, cast_vote, require_approver};
 
     /// Returns the mistake for which the controller would close the Stages that have `check`.
     pub fn mistake_in_check(check: &konfidence_types::policy::Check) -> Option<String> {

@@ -291,7 +291,7 @@ impl Reconciler<Policies> {
         };
         for (name, stage) in self.stages(project).await? {
             if stage.has(&MARK)
-                || policies.iter().any(|it| it.target.covers(&name.landscape, &name.name) && !it.is_lifted())
+                || policies.iter().any(|it| it.target.selects(&name.landscape, &stage) && !it.is_lifted())
             {
                 all.extend(load::stage_view(&read, &name).await?.map(|view| StageGates::of(&view, self.clock().now())));
             }

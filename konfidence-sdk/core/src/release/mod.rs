@@ -16,6 +16,7 @@ pub mod calendar;
 pub mod deployed;
 pub mod eligibility;
 pub mod ids;
+pub mod links;
 pub mod named;
 pub mod proposed;
 pub mod recall;

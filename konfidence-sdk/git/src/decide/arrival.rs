@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::marks::ledger::{Arrival, Commit, ForcedMerge, ReleaseCommit};
+use konfidence_sdk_core::release::links::is_link;
 use konfidence_sdk_core::release::proposed::StageAddress;
 use konfidence_sdk_core::text::OneLine;
 
@@ -15,7 +16,6 @@ use crate::exchange::Answer;
 use crate::fields::owners::Owners;
 use crate::load::View;
 use crate::record::{Pending, Record, Release};
-use crate::review::is_link;
 
 /// Maximum numbers of the commits and of the files that are named.
 const MAX_COMMITS: usize = 3;

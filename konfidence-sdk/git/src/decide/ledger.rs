@@ -13,6 +13,7 @@ use konfidence_sdk_core::marks::ledger::{Entry, Failure, LEDGER, Ledger, MAX_ENT
 use konfidence_sdk_core::marks::version_history::VERSION_HISTORY;
 use konfidence_sdk_core::marks::{Marked, ROLLED_BACK};
 use konfidence_sdk_core::release::eligibility::{Effect, Objection};
+use konfidence_sdk_core::release::links::source_key;
 use konfidence_sdk_core::release::versions::Versions;
 use konfidence_types::git::GitField;
 
@@ -25,7 +26,7 @@ use crate::observe::apps::clusters_of;
 use crate::observe::image_name;
 use crate::observe::workloads::Workload;
 use crate::record::{Phase, Record};
-use crate::versions::{source_key, vector_of};
+use crate::versions::vector_of;
 use crate::{Action, GitReleases, access, branches, expiry, fields};
 
 /// Size of a ledger from which it forgets all but its two newest entries, the oldest first.

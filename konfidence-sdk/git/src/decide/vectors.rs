@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use konfidence_sdk_core::deployers::source::RETRIES;
 use konfidence_sdk_core::kernel::{Plan, Step};
+use konfidence_sdk_core::release::links::source_key;
 use konfidence_sdk_core::store::Key;
 use konfidence_types::deployer::DeployerReason::VectorUnreadable;
 use kube::ResourceExt;
@@ -12,7 +13,7 @@ use kube::ResourceExt;
 use super::Obstacle;
 use crate::load::View;
 use crate::record::Record;
-use crate::versions::{ReadVector, source_key, versions_in_name};
+use crate::versions::{ReadVector, versions_in_name};
 use crate::{Action, Effect, GitReleases, fields};
 
 /// Returns the vector of the Stage's source while a hotfix may be adopted. Its versions lack that fix.

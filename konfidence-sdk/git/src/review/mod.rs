@@ -2,7 +2,6 @@
 //!
 //! It is a function of the Stages alone, so the command, the console and a pull request show the same.
 
-mod links;
 mod runs;
 mod text;
 
@@ -19,10 +18,10 @@ use konfidence_sdk_core::marks::{Marked, REQUESTED_BY, ROLLBACK, is_rolled_back,
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::promotion::split_vector;
 use konfidence_sdk_core::release::eligibility::{self, tags};
+use konfidence_sdk_core::release::links;
 use konfidence_sdk_core::release::versions::{Change, Versions, abbreviated, committed_changes, tag, title};
 use konfidence_types::{Stage, VectorPromotion};
 use kube::ResourceExt;
-pub(crate) use links::{filled_url, is_link};
 pub use runs::Run;
 pub(crate) use runs::of as run_of;
 use schemars::JsonSchema;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_base::document::{Mistake, read_names};
+use konfidence_sdk_core::release::links::filled_url;
 use konfidence_types::git::GitField;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -210,10 +211,10 @@ impl AppsEntry {
         if self
             .changes
             .as_ref()
-            .is_some_and(|url| crate::review::filled_url(&fill(url, "app", "{"), "a", "1", "2").is_none())
+            .is_some_and(|url| filled_url(&fill(url, "app", "{"), "a", "0a1b2c3", "4d5e6f7").is_none())
         {
             let remedy = "`changes` must be an https:// URL of at most 400 characters, and may use only the \
-                placeholders {app}, {component}, {from} and {to}";
+                placeholders {app}, {component}, {from}, {to}, {fromCommit} and {toCommit}";
             return Err(Mistake::new(format!("{place}.changes"), remedy));
         }
         let is_usable = |key: &String| (1..=300).contains(&key.len()) && key.matches('*').count() <= MAX_WILDCARDS;

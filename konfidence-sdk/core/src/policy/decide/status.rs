@@ -73,7 +73,8 @@ fn not_found(view: &PolicyView) -> Option<String> {
     let target = &view.policy.target;
     let Some(stages) = &view.stages else { return Some(format!("Landscape {}", target.landscape)) };
     let absent = target.stages.iter().find(|name| stages.iter().all(|stage| stage.name_any() != **name));
+    let of_team = target.team.as_ref().map(|team| format!(" of team {team}")).unwrap_or_default();
     absent
-        .map(|name| format!("Stage {}/{name}", target.landscape))
+        .map(|name| format!("Stage {}/{name}{of_team}", target.landscape))
         .or_else(|| Some(format!("Stage {} of servedIn", view.missing_upstream.as_ref()?)))
 }

@@ -1,4 +1,4 @@
-//! The gate of votes (G25).
+//! The gate of votes (G25, G82, G83).
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,7 @@ use kube::ResourceExt;
 use super::{GateKind, GateState, Gates, Votes};
 use crate::kernel::Remedy;
 use crate::marks::{AUTOMATIC, Marked, REQUESTED_BY};
+use crate::release::eligibility::consent::asks_for_votes;
 
 /// Checks whether a vote of `author` counts for a gate, and otherwise says why not.
 pub(in crate::policy) fn counts(gate: &Approvals, promotion: &VectorPromotion, author: &Author) -> Result<(), String> {
@@ -27,6 +28,11 @@ impl Gates<'_> {
         let required = usize::try_from(gate.required).unwrap_or(0).max(1);
         let from =
             if gate.groups.is_empty() { "approvers".into() } else { format!("group {}", gate.groups.join(" or ")) };
+        if !asks_for_votes(gate, promotion, &self.view.stage, false) {
+            let message =
+                format!("an automatic promotion needs no vote; a person's decision needs {required} from {from}");
+            return GateState::open(GateKind::Approvals, message);
+        }
         let Some(promotion) = promotion else {
             return closed(
                 "WaitingForVotes",

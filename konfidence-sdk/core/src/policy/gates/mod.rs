@@ -272,6 +272,7 @@ impl<'a> Gates<'a> {
         let gates = self.view.policies.iter().flat_map(|policy| policy.gates().iter().map(move |gate| (policy, gate)));
         let states = gates.filter_map(|(policy, gate)| {
             let state = match (&gate.approvals, &gate.reported) {
+                (Some(approvals), _) if approvals.exclusive && is_rollback => return None,
                 (Some(approvals), _) => self.approvals(approvals, promotion),
                 _ if is_rollback => return None,
                 (_, Some(reporters)) => self.reported(gate, reporters, vector),

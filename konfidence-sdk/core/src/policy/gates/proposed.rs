@@ -54,7 +54,9 @@ impl Gates<'_> {
         let mut gates = self.of_versions(Some(vector), promotion, is_rollback);
         for other in containing {
             for (gate, for_other) in gates.iter_mut().zip(self.of_versions(Some(other), None, is_rollback)) {
-                gate.is_open |= for_other.is_open && gate.reason != "ReportedFailure";
+                // Votes belong to one promotion.
+                gate.is_open |=
+                    for_other.is_open && gate.reason != "ReportedFailure" && gate.kind != GateKind::Approvals;
             }
         }
         gates.extend(self.rolled_back(vector).filter(|_| self.view.mark().is_some()));

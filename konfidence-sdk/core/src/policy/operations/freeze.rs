@@ -18,7 +18,9 @@ use crate::store::{Key, ObjectStore, Patch};
 const EMERGENCY: &str = "emergency";
 
 fn name_of(target: &PolicyTarget) -> String {
-    format!("freeze.{}.{}", target.landscape, target.stages.join(".")).trim_end_matches('.').into()
+    let of_team = target.team.iter().flat_map(|team| ["team", team.as_str()]);
+    let parts = ["freeze", target.landscape.as_str()].into_iter().chain(target.stages.iter().map(String::as_str));
+    parts.chain(of_team).collect::<Vec<_>>().join(".").trim_end_matches('.').into()
 }
 
 fn stop(by: &str, reason: &str, until: Option<Timestamp>) -> Result<Freeze, Refusal> {
@@ -62,7 +64,12 @@ impl GateState {
     /// Returns what to pass to `unfreeze`, if this gate of `stage` is an emergency stop.
     pub fn frozen_target(&self, stage: &StageName) -> Option<PolicyTarget> {
         let targets = [vec![stage.name.clone()], Vec::new()].map(|stages| PolicyTarget::new(&stage.landscape, stages));
-        targets.into_iter().find(|target| self.kind == GateKind::Freeze && name_of(target) == self.policy)
+        let team = self.policy.strip_prefix(&format!("freeze.{}.team.", stage.landscape));
+        let of_team = team.map(|team| PolicyTarget::of_team(&stage.landscape, team));
+        targets
+            .into_iter()
+            .chain(of_team)
+            .find(|target| self.kind == GateKind::Freeze && name_of(target) == self.policy)
     }
 }
 
@@ -80,10 +87,11 @@ impl Reconciler<Policies> {
         reason: &str,
         until: Option<Timestamp>,
     ) -> Result<Arc<StagePolicy>, Refusal> {
-        if load::stages_of(&Reader::cached(self.store()), project, target)
-            .await?
-            .is_none_or(|found| found.len() < target.stages.len())
-        {
+        let found = load::stages_of(&Reader::cached(self.store()), project, target).await?;
+        if let Some(team) = target.team.as_ref().filter(|_| found.as_ref().is_some_and(Vec::is_empty)) {
+            return Err(not_found(format!("an app of team {team} in {}", target.landscape), project));
+        }
+        if found.is_none_or(|found| found.len() < target.stages.len()) {
             return Err(not_found(
                 format!("{}/{}", target.landscape, target.stages.join(",")).trim_end_matches('/'),
                 project,
@@ -111,7 +119,7 @@ impl Reconciler<Policies> {
         self.lift(&Key::new(project, name_of(target)), by).await.map_err(|refusal| match refusal {
             Refusal::Rule { .. } => refused(
                 "NotFrozen",
-                format!("there is no emergency stop {}: `konfidence get policies` shows those of stages and landscapes, and a freeze in another policy ends when you edit that", name_of(target)),
+                format!("there is no emergency stop {}: `konfidence get policies` shows those of stages, teams and landscapes, and a freeze in another policy ends when you edit that", name_of(target)),
             ),
             other @ Refusal::Store(_) => other,
         })

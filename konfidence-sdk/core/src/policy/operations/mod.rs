@@ -12,7 +12,7 @@ mod rollout;
 pub use self::acceptance::{accept_adoption, accept_findings};
 pub use self::freeze::{freeze_environment, is_emergency_stop, replaced_freeze};
 pub use self::overrides::{MAX_OVERRIDE, OverrideFor};
-pub use self::records::{CheckReport, cast_vote};
+pub use self::records::{CheckReport, cast_vote, require_approver};
 use super::snapshot::StageView;
 use super::{Policies, StageName, load};
 use crate::kernel::{Classified, Reader, Reconciler, RefusalClass};

@@ -12,10 +12,11 @@ use kube::ResourceExt;
 use super::{Refusal, check_reason, refused};
 use crate::kernel::{Edited, Reader, Reconciler};
 use crate::naming::fnv;
-use crate::policy::gates::counts;
+use crate::policy::gates::{Gates, counts};
 use crate::policy::records::Records;
 use crate::policy::snapshot::{Policy, StageView};
-use crate::policy::{Policies, StageName, Verifications, verification};
+use crate::policy::{Policies, StageName, Verifications, load, verification};
+use crate::release::eligibility::consent::asks_for_votes;
 use crate::store::Key;
 
 /// The result of something outside of Konfidence, for a gate or a check `reported`.
@@ -103,7 +104,49 @@ pub(super) fn ensure_pending(view: &StageView, promotion: &VectorPromotion) -> R
     Err(refused("NotWaiting", message))
 }
 
-/// Casts the vote of `author` for a promotion, unless they have. Returns `None` if its Stage has no gate `approvals`.
+/// Checks that `author` may approve or ask for `promotion` (G82). Returns whether a gate asks for their vote only because a
+/// person decides, so that asking for the promotion has to count as that vote.
+///
+/// # Errors
+///
+/// A [`Refusal`] if an exclusive gate applies that is not overridden, and `author` is in none of its groups.
+pub async fn require_approver(
+    policies: &Reconciler<Policies>,
+    promotion: &VectorPromotion,
+    author: &Author,
+) -> Result<bool, Refusal> {
+    let (read, name) = (Reader::cached(policies.store()), StageName::target_of(promotion));
+    let covering = load::policies_of(&read, &name).await?;
+    if !covering.iter().flat_map(Policy::gates).any(|gate| gate.approvals.as_ref().is_some_and(|it| it.exclusive)) {
+        return Ok(false);
+    }
+    let Some(view) = load::stage_view(&read, &name).await? else { return Ok(false) };
+    let gates = Gates::new(&view, policies.clock().now());
+    if gates.is_rollback(promotion) {
+        return Ok(false);
+    }
+    let (states, mut needs_vote) = (gates.of_promotion(promotion), false);
+    for (policy, gate) in view.policies.iter().flat_map(|it| it.gates().iter().map(move |gate| (it, gate))) {
+        let is_overridden =
+            states.iter().any(|it| it.policy == policy.name && it.name == gate.name && it.overridden.is_some());
+        let Some(approvals) = gate.approvals.as_ref().filter(|it| it.exclusive && !is_overridden) else { continue };
+        if !approvals.groups.is_empty() && !approvals.groups.iter().any(|group| author.groups.contains(group)) {
+            let of_team = view.stage.team().map(|team| format!(" of team {team}")).unwrap_or_default();
+            let message = format!(
+                "only members of the group {} may approve or promote {}{of_team} in {}, and {} is not one: ask a member",
+                approvals.groups.join(" or "),
+                name.name,
+                name.landscape,
+                author.name
+            );
+            return Err(refused("NotAnApprover", message));
+        }
+        needs_vote |= approvals.except_automatic;
+    }
+    Ok(needs_vote)
+}
+
+/// Casts the vote of `author` for a promotion, unless they have. Returns `None` if no gate asks for votes for it.
 ///
 /// # Errors
 ///
@@ -115,9 +158,11 @@ pub async fn cast_vote(
     comment: &str,
 ) -> Result<Option<Edited<GateRecord>>, Refusal> {
     let (view, uid) = (policies.view(&StageName::target_of(promotion)).await?, promotion.uid().unwrap_or_default());
-    let gates: Vec<_> =
+    let mut gates: Vec<_> =
         view.policies.iter().flat_map(Policy::gates).filter_map(|gate| gate.approvals.as_ref()).collect();
     let author = with_groups(author, gates.iter().flat_map(|gate| &gate.groups));
+    let is_rollback = Gates::new(&view, policies.clock().now()).is_rollback(promotion);
+    gates.retain(|gate| asks_for_votes(gate, Some(promotion), &view.stage, is_rollback));
     if let Some(cast) = view.records.of(RecordType::Vote, &uid).find(|vote| vote.spec.author == author) {
         return Ok(Some(Edited { object: cast.clone(), changed: false }));
     }

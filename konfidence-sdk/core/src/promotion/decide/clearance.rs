@@ -42,9 +42,9 @@ impl Snapshot {
         let project = self.namespaces.get(self.key.namespace()).and_then(Seen::found).filter(|_| is_new(stage));
         let guarded = project.and_then(|project| GUARDED.read(&project.metadata));
         stage.has(&MARK)
-            || is_new(stage) && self.policy_targets.iter().any(|it| it.covers(&target.landscape, &target.name))
+            || is_new(stage) && self.policy_targets.iter().any(|it| it.selects(&target.landscape, stage))
             || guarded.is_some_and(|all| {
-                all.ok().is_none_or(|all| all.values().any(|it| it.covers(&target.landscape, &target.name)))
+                all.ok().is_none_or(|all| all.values().any(|it| it.selects(&target.landscape, stage)))
             })
     }
 

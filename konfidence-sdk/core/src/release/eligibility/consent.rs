@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use konfidence_types::{VectorPromotion, annotation, condition, condition_type};
+use konfidence_types::policy::Approvals;
+use konfidence_types::{Stage, VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
 
+use crate::marks::apps::ADOPTED;
 use crate::marks::holds::{KNOWN_WITHDRAWALS, OFFER};
+use crate::marks::rollbacks::in_git;
 use crate::marks::{AUTOMATIC, Marked, REASON, REQUESTED_BY};
 use crate::release::versions::{Change, split_vector, tag};
 
@@ -51,6 +54,28 @@ pub struct Consent {
 pub fn is_by_hand(promotion: &VectorPromotion) -> bool {
     !promotion.has(&AUTOMATIC) && promotion.has(&REQUESTED_BY)
         || promotion.annotations().contains_key(annotation::OVERRULES)
+}
+
+/// Returns whether `gate` needs votes for `promotion` to `stage`, or with `None` for a change without a promotion (G82, G83).
+pub fn asks_for_votes(gate: &Approvals, promotion: Option<&VectorPromotion>, stage: &Stage, is_rollback: bool) -> bool {
+    let changes_nothing = |promotion: &VectorPromotion| {
+        is_automatic(promotion)
+            && !promotion.has(&ADOPTED)
+            && in_git(stage).is_some_and(|present| present == promotion.spec.vector)
+    };
+    if gate.exclusive && (is_rollback || promotion.is_some_and(changes_nothing)) {
+        return false;
+    }
+    !(gate.except_automatic && promotion.is_none_or(is_automatic))
+}
+
+/// Returns whether no person has decided on `promotion`, and none has to. Only the controllers can set these annotations.
+fn is_automatic(promotion: &VectorPromotion) -> bool {
+    (promotion.has(&AUTOMATIC) || promotion.has(&OFFER) || promotion.has(&ADOPTED))
+        && !is_by_hand(promotion)
+        && !promotion.spec.require_approval
+        && !promotion.annotations().contains_key(annotation::REQUIRES_APPROVAL)
+        && promotion.status.as_ref().is_none_or(|status| status.approval.is_none())
 }
 
 impl Consent {
