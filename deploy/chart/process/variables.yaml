@@ -11,6 +11,10 @@
     (variables.old.?metadata.?annotations.orValue({}).map(key, key)
     + variables.new.?metadata.?annotations.orValue({}).map(key, key))
     .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+# Policies select a Stage by its team.
+- name: changesTeam
+  expression: >-
+    variables.old.?metadata.?labels[?'konfidence.cloud/team'] != variables.new.?metadata.?labels[?'konfidence.cloud/team']
 # An owner that does not exist makes the garbage collector delete the object.
 - name: changesOwners
   expression: >-

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::chart::cluster::{Cluster, TIMEOUT, documented};
 use crate::chart::monitoring::assert_queries_match;
 
-/// The cases include those of R85, A103, G9 and D100.
+/// The cases include those of R85, A103, G9, G85 and D100.
 #[tokio::test]
 async fn an_adopted_installation_enforces_the_rights() {
     let Some(cluster) = Cluster::start() else { return };

@@ -215,6 +215,9 @@ policies:
     - reserved: the record of a Stage (its annotations promotions, promoted-by and fenced)
       when: "['promotions', 'promoted-by', 'fenced'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
     - {action: changing the owners of a Stage, needs: deleteStage, when: variables.changesOwners}
+    - action: moving a Stage to another team, which `konfidence setup` does for you,
+      needs: deleteStage
+      when: request.operation == 'UPDATE' && variables.changesTeam
     # An acceptance lets a release endanger data (D100). It is not in `stage-marks`, which exempts further controllers and agents.
     - action: accepting what a release endangers, or withdrawing that,
       needs: approve
@@ -226,11 +229,31 @@ policies:
         size(it) <= 8192 && it.endsWith(',"who":' + strings.quote(request.userInfo.username) + '}'))
       message: an acceptance has to name you as its author; use `konfidence retry --accept`
 
+  # The domain `git` gives a new app the team that the applied file names.
+  stage-teams:
+    resources: [stages]
+    operations: [CREATE]
+    admits: [git]
+    rules:
+    - {action: creating a Stage in a team, needs: deleteStage, when: variables.changesTeam}
+
   templates:
     resources: [vectortemplates]
-    operations: [UPDATE]
+    operations: [CREATE, UPDATE]
     rules:
     - {action: changing the owners of a template, needs: deleteTemplate, when: variables.changesOwners}
+    # New apps get their teams and gates from it.
+    - action: changing the applied konfidence.yaml, which `konfidence setup` does for you,
+      needs: deleteTemplate
+      when: "'konfidence.cloud/applied-file' in variables.changedAnnotations"
+
+  template-file:
+    resources: [vectortemplates]
+    operations: [UPDATE]
+    limitsControllers: true
+    rules:
+    - expression: "!('konfidence.cloud/applied-file' in variables.changedAnnotations)"
+      message: only an admin applies konfidence.yaml; the controllers never do
 
   stage-marks:
     resources: [stages]
@@ -265,6 +288,8 @@ policies:
         !('konfidence.cloud/accepted' in variables.changedAnnotations)
         || !variables.new.metadata.?annotations[?'konfidence.cloud/accepted'].hasValue()
       message: only an approver accepts what a release endangers; the controllers may only remove an acceptance
+    - expression: "!variables.changesTeam"
+      message: only an admin moves a Stage to another team; the controllers never do
     # A promotion controller from before policies does not know the mark.
     - expression: >-
         !oldObject.metadata.?annotations[?'konfidence.cloud/mark'].hasValue()
