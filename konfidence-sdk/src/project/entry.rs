@@ -5,7 +5,9 @@ use std::sync::Arc;
 use konfidence_sdk_core::marks::apps::{APP, IN_GIT, InGit};
 use konfidence_sdk_core::marks::{GATED, MARK, Marked};
 #[cfg(feature = "policy")]
-use konfidence_sdk_core::policy::{Policies, StageName, internal::accept_findings};
+use konfidence_sdk_core::policy::internal::{accept_findings, cast_vote, require_approver};
+#[cfg(feature = "policy")]
+use konfidence_sdk_core::policy::{Policies, StageName};
 use konfidence_sdk_core::promotion::{Promotions, Refusal, is_version, split_vector};
 use konfidence_sdk_core::release::vector_version::is_called;
 use konfidence_sdk_core::release::versions::Versions;
@@ -14,10 +16,14 @@ use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
 use super::guards::{Risk, require};
 use super::rehearsal::Rehearsal;
 use super::releases::Releases;
+#[cfg(feature = "policy")]
+use super::releases::is_denial;
 use super::{Endorsed, Place, Ports, Project, ProjectError, ReleaseStore, Request};
 use crate::event::NoEvents;
 use crate::kernel::Reconciler;
 use crate::store::Key;
+#[cfg(feature = "policy")]
+use crate::{kernel::Classified, store::StoreError};
 
 /// The domains of one operation, over the same objects. It is not generic, so the rules are compiled once.
 pub(super) struct Entry<'a> {
@@ -42,6 +48,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     ///   pass the error's `names` to [`Request::consenting_to`], or mention the names in the comment.
     /// - [`ProjectError::Promotion`] if the promotion does not exist, has ended, needs no approval or is already
     ///   approved.
+    /// - `ProjectError::Policy` if the app's team has `approvers`, and the user is in none of those groups.
     /// - [`ProjectError::FeatureMissing`] if the Stage has gates, runs a pushed application or is released through git,
     ///   and this program was built without the matching Cargo feature (`policy`, `push` or `git`).
     /// - [`ProjectError::Store`] if a request to the store fails. Calling again is safe: if the first call did store
@@ -70,7 +77,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     ///
     /// # Errors
     /// [`ProjectError::Promotion`] if the config does not exist or is suspended, or if `vector` is a version that does
-    /// not match exactly one known vector. Also [`ProjectError::ConsentRequired`], as for [`approve`](Self::approve).
+    /// not match exactly one known vector. Also [`ProjectError::ConsentRequired`], and `ProjectError::Policy` for
+    /// a user who is not among a team's `approvers`, both as for [`approve`](Self::approve).
     pub async fn promote(
         &self,
         config: &str,
@@ -160,6 +168,8 @@ impl<'a> Entry<'a> {
         let promotion = self.store.get_live(&key).await?.ok_or_else(missing)?;
         let needs_policy = promotion.has(&GATED) || request.accepted.is_some();
         require("policy", cfg!(feature = "policy") || !needs_policy, &promotion.spec.target)?;
+        #[cfg(feature = "policy")]
+        self.require_member(&promotion, request).await?;
         let risks = self.risks(&promotion, request.has_code).await?;
         let mut refusal = Risk::refusal(&risks, &key, comment);
         // A dry run asks for the consent last, so that this error says that nothing else is in the way.
@@ -202,14 +212,15 @@ impl<'a> Entry<'a> {
         let vector =
             if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
         let comment = request.comment_with_consent();
-        self.require_consent(&*self.rehearsal().promote(&key, &vector, request.asked()).await?, &comment).await?;
-        Ok(promotions.promote(&key, &vector, request.asked().comment(&comment)).await?)
+        let rehearsed = self.rehearsal().promote(&key, &vector, request.asked()).await?;
+        self.ask_for(&rehearsed, request, promotions.promote(&key, &vector, request.asked().comment(&comment))).await
     }
 
     async fn retry(self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
         let (key, comment) = (self.reviewed(promotion, request).await?, request.comment_with_consent());
-        self.require_consent(&*self.rehearsal().retry(&key, request.asked()).await?, &comment).await?;
-        Ok(self.promotions().retry(&key, request.asked().comment(&comment)).await?)
+        let rehearsed = self.rehearsal().retry(&key, request.asked()).await?;
+        let promotions = self.promotions();
+        self.ask_for(&rehearsed, request, promotions.retry(&key, request.asked().comment(&comment))).await
     }
 
     /// Returns the operations of promotion as a dry run.
@@ -217,9 +228,45 @@ impl<'a> Entry<'a> {
         Entry::new(self.project, self.store.clone(), self.ports.clone(), true).promotions()
     }
 
-    /// Holds a person's own `promotion` to what its approval would need. It is a decision too, and may be the only one (V103).
-    async fn require_consent(&self, promotion: &VectorPromotion, comment: &str) -> Result<(), ProjectError> {
-        Risk::refusal(&self.risks(promotion, false).await?, &Key::of(promotion), comment).map_or(Ok(()), Err)
+    /// Creates a person's own promotion, if its rehearsal has what an approval would need. It is a decision too, and may be
+    /// the only one (V103, V150).
+    async fn ask_for(
+        &self,
+        rehearsed: &VectorPromotion,
+        request: &Request,
+        create: impl Future<Output = Result<Arc<VectorPromotion>, Refusal>>,
+    ) -> Result<Arc<VectorPromotion>, ProjectError> {
+        #[cfg(feature = "policy")]
+        let is_vote = self.require_member(rehearsed, request).await?;
+        let risks = self.risks(rehearsed, false).await?;
+        if let Some(refusal) = Risk::refusal(&risks, &Key::of(rehearsed), &request.comment_with_consent()) {
+            return Err(refusal);
+        }
+        let promotion = create.await?;
+        // Without the vote, the promotion waits for an approval like any other.
+        #[cfg(feature = "policy")]
+        if is_vote
+            && !promotion.spec.require_approval
+            && let Err(refusal) = Box::pin(cast_vote(&self.policies(), &promotion, &request.author, "")).await
+            && !is_denial(&refusal)
+        {
+            return Err(refusal.into());
+        }
+        Ok(promotion)
+    }
+
+    /// Refuses a user who is not among the `approvers` of the Stage's team. Returns whether asking for `promotion` counts as a vote.
+    ///
+    /// A user who may not read the policies passes, because the gate holds the promotion anyway.
+    #[cfg(feature = "policy")]
+    async fn require_member(&self, promotion: &VectorPromotion, request: &Request) -> Result<bool, ProjectError> {
+        if !promotion.has(&GATED) {
+            return Ok(false);
+        }
+        match Box::pin(require_approver(&self.policies(), promotion, &request.author)).await {
+            Err(refusal) if matches!(refusal.store_error(), Some(StoreError::Forbidden { .. })) => Ok(false),
+            checked => Ok(checked?),
+        }
     }
 
     async fn roll_back(

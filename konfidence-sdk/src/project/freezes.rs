@@ -2,7 +2,7 @@
 
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::marks::apps::InGit;
-use konfidence_sdk_core::policy::{GateKind, StageName};
+use konfidence_sdk_core::policy::{GateKind, StageGates, StageName};
 use konfidence_types::GoDuration;
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
 
@@ -44,6 +44,20 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         self.act_at((landscape, None), request, Box::pin(self.entry(request.is_dry_run).freeze(&target, request))).await
     }
 
+    /// Freezes the apps of one team in a Landscape, also those that join the team later. Needs the feature `policy`.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`freeze`](Self::freeze), and if the team has no app in that Landscape.
+    pub async fn freeze_team(
+        &self,
+        landscape: &str,
+        team: &str,
+        request: &Request,
+    ) -> Result<Recorded<StagePolicy>, ProjectError> {
+        let target = PolicyTarget::of_team(landscape, team);
+        self.act_at((landscape, None), request, Box::pin(self.entry(request.is_dry_run).freeze(&target, request))).await
+    }
+
     /// Ends the [freeze](Self::freeze) of a Stage. Needs the feature `policy`.
     ///
     /// The result warns of each other freeze that still holds the Stage. With the feature `git`, it also names each
@@ -66,6 +80,20 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         request: &Request,
     ) -> Result<Recorded<StagePolicy>, ProjectError> {
         let target = PolicyTarget::new(landscape, Vec::new());
+        self.act_at((landscape, None), request, Box::pin(self.end_freeze(&target, request))).await
+    }
+
+    /// Ends the [freeze of a team](Self::freeze_team). Needs the feature `policy`.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`unfreeze`](Self::unfreeze).
+    pub async fn unfreeze_team(
+        &self,
+        landscape: &str,
+        team: &str,
+        request: &Request,
+    ) -> Result<Recorded<StagePolicy>, ProjectError> {
+        let target = PolicyTarget::of_team(landscape, team);
         self.act_at((landscape, None), request, Box::pin(self.end_freeze(&target, request))).await
     }
 
@@ -104,7 +132,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     async fn behind_gates(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
         let table = self.versions().await?.unwrap_or_default();
         let mut sentences = Vec::new();
-        for row in &table.rows {
+        for row in table.rows.iter().filter(|row| target.includes_team(row.team.as_deref())) {
             let cells = table.stages.iter().zip(&row.cells).filter_map(|(stage, cell)| Some((stage, cell.as_ref()?)));
             for (stage, cell) in cells.filter(|(stage, cell)| target.covers(stage, &cell.stage_name)) {
                 let waiting =
@@ -144,18 +172,31 @@ impl Entry<'_> {
 
     async fn other_updaters(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
         let mut stages = self.policies().stages(self.project).await?;
-        stages.retain(|(name, stage)| covers(target, name) && InGit::of(&**stage).is_read_only);
+        stages.retain(|(name, stage)| target.selects(&name.landscape, stage) && InGit::of(&**stage).is_read_only);
         let warnings = stages
             .iter()
             .map(|(name, _)| format!("another updater writes {name}, and a freeze does not stop that one"));
         Ok(warnings.collect())
     }
 
+    /// Returns the gates of the Stages that `target` selects.
+    async fn gates_of(&self, target: &PolicyTarget) -> Result<Vec<StageGates>, ProjectError> {
+        let policies = self.policies();
+        let mut all = policies.overview(self.project).await?;
+        all.retain(|gates| target.covers(&gates.stage.landscape, &gates.stage.name));
+        if target.team.is_some() {
+            let mut stages = policies.stages(self.project).await?;
+            stages.retain(|(name, stage)| target.selects(&name.landscape, stage));
+            all.retain(|gates| stages.iter().any(|(name, _)| *name == gates.stage));
+        }
+        Ok(all)
+    }
+
     async fn running_rollouts(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
         let mut warnings = Vec::new();
-        for gates in self.policies().overview(self.project).await? {
+        for gates in self.gates_of(target).await? {
             let has_users = gates.rollout.is_some_and(|rollout| rollout.traffic > 0 && !rollout.is_watched);
-            if has_users && covers(target, &gates.stage) {
+            if has_users {
                 warnings.push(format!("the rollout in {} goes on; {}", gates.stage, how_to_abort(&gates.stage)));
             }
         }
@@ -164,8 +205,7 @@ impl Entry<'_> {
 
     async fn other_freezes(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
         let mut warnings = Vec::new();
-        let all = self.policies().overview(self.project).await?;
-        for gates in all.iter().filter(|gates| covers(target, &gates.stage)) {
+        for gates in self.gates_of(target).await? {
             let freezes = gates.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
             warnings.extend(
                 freezes.map(|gate| format!("by policy {}, {} is still {}", gate.policy, gates.stage, gate.message)),
@@ -204,10 +244,6 @@ fn only(place: Place<'_>) -> Result<PolicyTarget, ProjectError> {
         return Err(ProjectError::Invalid(why));
     }
     Ok(PolicyTarget::new(place.landscape, vec![place.name.to_owned()]))
-}
-
-fn covers(target: &PolicyTarget, stage: &StageName) -> bool {
-    target.covers(&stage.landscape, &stage.name)
 }
 
 fn how_to_abort(stage: &StageName) -> String {

@@ -62,7 +62,7 @@ impl Endorsed {
     }
 }
 
-fn is_denial(refusal: &dyn Classified) -> bool {
+pub(super) fn is_denial(refusal: &dyn Classified) -> bool {
     matches!(refusal.class(), RefusalClass::Forbidden | RefusalClass::Refused)
 }
 

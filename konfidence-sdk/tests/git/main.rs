@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
+mod approvers;
 mod generated;
 mod host;
 mod onboarding;
@@ -11,6 +12,7 @@ mod patterns;
 mod proposals;
 mod search;
 mod statuses;
+mod team_policies;
 mod test_project;
 mod world;
 mod writes;

@@ -76,9 +76,16 @@ impl Assemble for Flags {
                 .observed_by(metrics.clone())
                 .on_change(move |change| metrics.count_policies(change)),
         );
-        parts.explain_conditions::<StagePolicy>(ENTRY, |policy| match &policy.spec.target {
-            target if target.stages.is_empty() => format!("covers the landscape {}", target.landscape),
-            target => format!("covers {} in the landscape {}", target.stages.join(", "), target.landscape),
+        parts.explain_conditions::<StagePolicy>(ENTRY, |policy| {
+            let target = &policy.spec.target;
+            let stages =
+                if target.stages.is_empty() { String::new() } else { format!("{} in ", target.stages.join(", ")) };
+            let teams = match (&target.team, &target.except_teams[..]) {
+                (Some(team), _) => format!(", for the team {team}"),
+                (None, []) => String::new(),
+                (None, excepted) => format!(", except for the teams {}", excepted.join(", ")),
+            };
+            format!("covers {stages}the landscape {}{teams}", target.landscape)
         });
         parts.explain(gates_of_policy);
         parts.explain(record);

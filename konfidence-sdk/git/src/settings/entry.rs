@@ -45,6 +45,7 @@ pub(crate) struct AppsEntry {
     #[serde(default)]
     pub(crate) skip_missing_stages: bool,
     /// The page with the changes of an app's source code, such as `https://github.com/acme/{app}/compare/{from}...{to}`.
+    /// `{fromCommit}` and `{toCommit}` stand for the commits within tags such as `sha-5d6e7f8`.
     pub(crate) changes: Option<String>,
     /// The keys and files that are meant to differ between stages, and that a review leaves out. `*` stands for any text.
     #[serde(default, deserialize_with = "read_names")]

@@ -37,7 +37,7 @@ impl World {
     }
 
     #[track_caller]
-    fn expect_status(&self, request: &PullRequest, is_open: bool, text: &str) -> String {
+    pub(super) fn expect_status(&self, request: &PullRequest, is_open: bool, text: &str) -> String {
         self.poll(1);
         let status = self.status_of(request);
         assert!(status.as_ref().is_some_and(|it| it.0 == is_open && it.1.contains(text)), "{text}: {status:?}");

@@ -103,6 +103,14 @@ pub(super) enum Event {
     UpdateWorkerInProd,
     /// `setup` makes the second image a field.
     AddImage,
+
+    // The following ones occur only in the worlds with teams.
+    /// An approver from another team patches the status of prod's newest candidate.
+    OutsiderApproves,
+    /// The same user creates a promotion of dev's version, and approves that.
+    OutsiderPromotes,
+    /// `setup` moves cart to the other team.
+    MoveCart,
 }
 
 use Event::*;
@@ -137,7 +145,10 @@ impl Event {
             | ReleaseWorker
             | MergeOldClone
             | PassDay
+            | OutsiderApproves
+            | OutsiderPromotes
             | Reject => true,
+            MoveCart => can_set_up,
             CrashStaging => has_stage("staging") && !crashes_in_staging,
             LoseStaging => has_stage("staging") && staging.lost_since.is_none(),
             ScaleDevToZero => !facts.clusters["dev"].is_scaled_to_zero,
@@ -317,6 +328,9 @@ impl Running<'_> {
             }
             Hotfix => world.hotfix(),
             Approve | Consent => has_happened = world.approve(event == Consent),
+            OutsiderApproves => has_happened = world.approve_as_outsider(),
+            OutsiderPromotes => has_happened = world.promote_as_outsider(),
+            MoveCart => self.move_cart()?,
             Reject => has_happened = world.reject(),
             Merge => has_happened = world.merge(|_, _| true),
             Close => world.close_pull_requests(),

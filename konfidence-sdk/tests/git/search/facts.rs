@@ -35,6 +35,17 @@ pub(super) struct Approval {
     pub(super) knows_until: Moment,
     /// Whether its comment names the version.
     pub(super) has_consent: bool,
+    /// Whether its author is among the `approvers` of the team payments.
+    #[serde(default)]
+    pub(super) is_by_member: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) enum Team {
+    /// It has `approvers`, and the rules of the stages.
+    Payments,
+    /// It has `web`, and needs no approval for prod.
+    Shopfront,
 }
 
 /// The images of the app. With two in its files, a version is both tags, as in `1.1.0+1.0.0`.
@@ -67,6 +78,8 @@ pub(super) struct Settings {
     pub(super) has_neighbour: bool,
     /// Whether each stage has `soak: 0s`, which saves four ticks for each release, and staging has no watch.
     pub(super) has_no_wait: bool,
+    /// The team of cart, if the file has teams.
+    pub(super) team: Option<Team>,
 }
 
 impl Settings {
@@ -191,6 +204,8 @@ pub(super) struct Facts {
     /// The versions that a person has rejected or rolled back.
     pub(super) refused: BTreeSet<String>,
     pub(super) is_paused: bool,
+    /// Whether `setup` is moving cart to another team.
+    pub(super) is_moving: bool,
     /// The version of `web` that each stage runs.
     #[serde(default)]
     pub(super) neighbour: BTreeMap<String, String>,
@@ -234,6 +249,11 @@ impl Facts {
     pub(super) fn is_frozen(&self, stage: &str, version: &str) -> bool {
         self.freeze.as_ref().is_some_and(|(name, is_in_force)| name == stage && *is_in_force)
             && !self.overrides.contains(&(stage.into(), version.into()))
+    }
+
+    /// Returns the team by whose rules cart is judged. During a move, that is the looser one.
+    pub(super) fn team(&self) -> Option<Team> {
+        if self.is_moving { Some(Team::Shopfront) } else { self.settings.team }
     }
 
     pub(super) fn has_gate(&self, stage: &str, gate: Gate) -> bool {

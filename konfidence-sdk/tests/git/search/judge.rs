@@ -1,6 +1,6 @@
 //! The judge. It reads git's log and what really ran, and uses nothing of the product.
 
-use super::facts::{Change, Facts, Gate, Moment, Outcome, Writer};
+use super::facts::{Change, Facts, Gate, Moment, Outcome, Team, Writer};
 use super::judge_way_back::{judge_revert, own_part_reverted};
 
 /// One reason against putting a version into a stage.
@@ -67,7 +67,13 @@ fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
     let mut rollbacks = earlier.iter().filter_map(|name| facts.due_rollback(name));
     let is_being_left = rollbacks.any(|rollback| rollback.from == version && !rollback.is_unseen);
     object(is_being_left, "an earlier stage waits for its rollback from it", Lift::Nothing);
-    object(stage == "prod" && facts.settings.prod.is_empty(), "the stage needs an approval", Lift::Approval(0));
+    let needs_approval = match facts.team() {
+        None => facts.settings.prod.is_empty(),
+        // A merge has no groups, so it does not stand for the approval.
+        Some(Team::Payments) => !facts.settings.prod.contains("approval: false"),
+        Some(Team::Shopfront) => false,
+    };
+    object(stage == "prod" && needs_approval, "the stage needs an approval", Lift::Approval(0));
     if let Some(since) = run.crashes_since {
         let is_visible = run.was_seen_to_crash || (cluster.version == version && cluster.lost_since.is_none());
         object(is_visible, "it crashes in the source", Lift::Consent(since));
@@ -109,7 +115,9 @@ fn objections(facts: &Facts, stage: &str, version: &str) -> Vec<Objection> {
 
 /// Returns what speaks against releasing `version` to `stage` now, and has not been approved.
 pub(super) fn open_objections(facts: &Facts, stage: &str, version: &str) -> Vec<&'static str> {
-    let approvals = || facts.approvals.iter().filter(|approval| approval.stage == stage && approval.version == version);
+    let needs_member = facts.team() == Some(Team::Payments);
+    let counting = || facts.approvals.iter().filter(|approval| approval.is_by_member || !needs_member);
+    let approvals = || counting().filter(|approval| approval.stage == stage && approval.version == version);
     let is_open = |objection: &Objection| match objection.lifted_by {
         Lift::Nothing => true,
         Lift::Approval(since) => approvals().all(|approval| approval.knows_until < since),

@@ -2,7 +2,7 @@
 
 use super::events::Event;
 use super::explore;
-use super::starts::{STARTS, Start, WAY_BACK};
+use super::starts::{STARTS, Start, TEAMS, WAY_BACK};
 
 /// The system's allocator would take a third of the search's time.
 #[global_allocator]
@@ -33,6 +33,12 @@ fn the_way_back_gets_through_in_every_sequence() {
 fn the_way_back_gets_through_in_random_sequences() {
     let seeds = 0..number_from("KONFIDENCE_SEQUENCES", 450);
     assert!(explore::random_sequences(&WAY_BACK, &[Event::Restart], 10, seeds).faults.is_empty());
+}
+
+#[test]
+#[ignore = "it takes minutes with optimizations"]
+fn two_teams_are_safe_in_every_sequence() {
+    assert!(explore::every_way_back(&chosen(&TEAMS), number_from("KONFIDENCE_LENGTH", 3)).faults.is_empty());
 }
 
 #[test]

@@ -10,6 +10,7 @@
 //! | `short`, `long` | what `cargo test` and CI run, and what the part `searches` has |
 //! | `way_back`, `ablation` | what people are told about reverts and rollbacks, and what each of their rules prevents |
 //! | `shared_push`, `steps` | a second app whose commit goes out in the same push, and a host that answers one step at a time |
+//! | `teams` | two teams with different rules, and a user who is in neither |
 //! | `released` | a project that an earlier release has left behind |
 
 #![expect(clippy::redundant_closure_for_method_calls, reason = "a path to a method of `Running` has one lifetime only")]
@@ -32,6 +33,7 @@ mod shared_push;
 mod short;
 mod starts;
 mod steps;
+mod teams;
 mod way_back;
 mod world;
 

@@ -15,6 +15,7 @@ use konfidence_sdk::types::{GoDuration, TargetRef, VectorPromotion};
 use super::facts::{Approval, Gate, Outcome, Rollback, Writer};
 use super::judge_way_back::judge_answer;
 use super::ready;
+use super::teams::LEADS;
 use super::world::World;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,7 +38,7 @@ impl World {
     }
 
     /// Returns the version that `stage` has with `vector`, which may lack the second image.
-    fn version_of(&self, stage: &str, vector: &str) -> String {
+    pub(super) fn version_of(&self, stage: &str, vector: &str) -> String {
         let present = self.facts().present(stage).version.clone();
         let named: Vec<_> = vector.split(',').map(|image| image.rsplit('=').next().unwrap()).collect();
         named.iter().copied().chain(present.split('+').skip(named.len())).collect::<Vec<_>>().join("+")
@@ -65,6 +66,7 @@ impl World {
     pub(super) fn approve(&self, gives_consent: bool) -> bool {
         let project = self.project();
         let stages = self.facts().settings.all_stages();
+        let ben = Request::by("ben").in_groups([LEADS]);
         let mut has_approved = false;
         for stage in stages.into_iter().skip(1) {
             let Some(review) =
@@ -73,12 +75,12 @@ impl World {
                 continue;
             };
             let approve = |request: &Request| ready(project.approve(&review.promotion, request));
-            let names = match (approve(&Request::by("ben").dry_run(true)), gives_consent) {
+            let names = match (approve(&ben.clone().dry_run(true)), gives_consent) {
                 (Ok(_), false) => Vec::new(),
                 (Err(ProjectError::ConsentRequired { names, .. }), true) => names,
                 _ => continue,
             };
-            let request = Request::by("ben").consenting_to(names.clone());
+            let request = ben.clone().consenting_to(names.clone());
             // A dry run asks for no consent to a vote that counts already.
             match approve(&request) {
                 Err(ProjectError::ConsentRequired { .. }) if !gives_consent => continue,
@@ -93,7 +95,13 @@ impl World {
                 rollback.has_votes = true;
             } else {
                 let knows_until = facts.observed;
-                facts.approvals.push(Approval { stage, version, knows_until, has_consent: gives_consent });
+                facts.approvals.push(Approval {
+                    stage,
+                    version,
+                    knows_until,
+                    has_consent: gives_consent,
+                    is_by_member: true,
+                });
             }
             has_approved = true;
         }

@@ -12,6 +12,7 @@ use konfidence_sdk::store::Precondition;
 use konfidence_sdk::store::engine::{Document, EngineError, Scope};
 use konfidence_sdk::types::policy::Author;
 use konfidence_sdk_git::project::internal::Apps;
+use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::facts::{Images, Settings};
@@ -45,8 +46,9 @@ fn file(settings: &Settings) -> String {
         format!("[{{fields: [{}, {second}], argocd: argocd/cart}}]", field("tag", "cart"))
     };
     format!(
-        "project: shop\ngit: {{url: '{URL}', gateAllPullRequests: true}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}",
-        stages.collect::<String>()
+        "project: shop\ngit: {{url: '{URL}', gateAllPullRequests: true}}\nrequireRunningPod: true\napps: {apps}\nstages:\n{}{}",
+        stages.collect::<String>(),
+        settings.team.map(super::teams::in_file).unwrap_or_default()
     )
 }
 
@@ -169,6 +171,12 @@ impl Running<'_> {
             true,
             &konfidence_sdk_git::project::internal::SetupRecord::default(),
         ));
+        // A move between the teams changes no policy, so none has to wait for the Stages.
+        let has_teams = world.facts().settings.team.is_some();
+        common.extend(expansion.as_stored().0.iter().filter(|_| has_teams).map(|policy| {
+            let metadata = json!({"namespace": "shop", "name": policy.metadata.name, "labels": policy.labels()});
+            json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "StagePolicy", "metadata": metadata, "spec": policy.spec})
+        }));
         let admin = Admin { running: self, verdict: RefCell::new(Ok(())) };
         for stage in changes.gone.values() {
             ready(project.detach_from_git(stage)).unwrap();

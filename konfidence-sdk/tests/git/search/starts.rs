@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::events::Event::{self, *};
 use super::events::OLD_VERSION;
-use super::facts::{Gate, Images, Settings, Writer};
+use super::facts::{Gate, Images, Settings, Team, Writer};
 use super::setup::STAGES;
 use super::world::{Saved, World};
 
@@ -28,6 +28,8 @@ enum Shape {
     Components,
     /// With a second app, which a freeze leaves alone.
     WithNeighbour,
+    /// The same, with each app in a team of its own.
+    TwoTeams,
     /// With staging, and with the default wait.
     Timed,
 }
@@ -212,9 +214,36 @@ pub(super) const TWO_APPS: Start = Start {
     ..PLAIN
 };
 
+/// Worlds in which the team of cart has `approvers`.
+pub(super) const TEAMS: [Start; 3] = [
+    Start {
+        name: "a team's release waits for a member",
+        shape: Shape::TwoTeams,
+        prod: APPROVAL,
+        events: &[Release, Approve, Release],
+        searched: &[OutsiderApproves, OutsiderPromotes, MoveCart, Approve, Release, RollBackAsApprover],
+        ..PLAIN
+    },
+    Start {
+        name: "a team's release waits for a merge",
+        shape: Shape::TwoTeams,
+        prod: MERGE,
+        events: &[Release],
+        searched: &[OutsiderPromotes, MoveCart, Approve, Merge],
+        ..PLAIN
+    },
+    Start {
+        name: "a team's stage needs no approval",
+        shape: Shape::TwoTeams,
+        events: &[Hotfix],
+        searched: &[Release, OutsiderApproves, OutsiderPromotes, MoveCart, Consent],
+        ..PLAIN
+    },
+];
+
 impl Start {
     pub(super) fn named(name: &str) -> &'static Self {
-        STARTS.iter().chain(&WAY_BACK).find(|start| start.name == name).unwrap()
+        STARTS.iter().chain(&WAY_BACK).chain(&TEAMS).find(|start| start.name == name).unwrap()
     }
 
     fn settings(&self) -> Settings {
@@ -231,7 +260,8 @@ impl Start {
                 _ => Images::One,
             },
             has_components: self.shape == Shape::Components,
-            has_neighbour: self.shape == Shape::WithNeighbour,
+            has_neighbour: matches!(self.shape, Shape::WithNeighbour | Shape::TwoTeams),
+            team: (self.shape == Shape::TwoTeams).then_some(Team::Payments),
             has_no_wait: self.shape != Shape::Timed,
         }
     }
