@@ -31,7 +31,7 @@ Exit codes:
   3    refused by Konfidence's rules, by the API server, or by a signature check
   4    the object does not exist
   5    the command timed out while waiting
-  6    the promotion, rollout, deployment or upgrade run that the command waited for did not succeed
+  6    the version, promotion, rollout, deployment or upgrade run that the command waited for did not succeed
   141  standard output was closed early, as by `| head`
 
 Options that choose the cluster, namespace or user, such as -n and --context, may also come before the command.
@@ -81,6 +81,7 @@ enum Command {
     Freeze(policy::Freeze),
     Unfreeze(policy::Unfreeze),
     Override(policy::Override),
+    Wait(crate::git::wait::Wait),
     Report(policy::Report),
     Lift(policy::Lift),
     /// A flow: let it follow its source again after a rollback or a manual promotion has held it
@@ -156,6 +157,7 @@ impl Command {
             Self::Freeze(command) => command.run().await,
             Self::Unfreeze(command) => command.run().await,
             Self::Override(command) => command.run().await,
+            Self::Wait(command) => Box::pin(command.run()).await,
             Self::Report(command) => command.run().await,
             Self::Lift(command) => command.run().await,
             Self::History(command) => command.run().await,

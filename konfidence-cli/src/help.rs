@@ -46,7 +46,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
         "Setup commands",
         &["init", "install", "setup", "doctor", "cluster", "render", "secrets", "ci", "detach", "teardown"],
     ),
-    ("Rollout commands", &["preview", "pause", "continue", "abort", "retry"]),
+    ("Rollout commands", &["wait", "preview", "pause", "continue", "abort", "retry"]),
     ("Gate commands", &["freeze", "unfreeze", "override", "report", "lift"]),
     ("Flow commands", &["promote", "release", "suspend", "resume", "publish", "get", "vector", "notify"]),
     ("Platform commands", &["pipeline", "upgrade", "crds"]),

@@ -1,8 +1,11 @@
 //! `konfidence history`: who released what to a stage, and what served at a time.
 
+use std::collections::BTreeSet;
+
 use clap::{Args, ValueEnum};
 use jiff::{SignedDuration, Timestamp, civil, tz::TimeZone};
 use konfidence_sdk::project::versions::Versions;
+use konfidence_sdk::project::versions::internal::is_of_app;
 use konfidence_sdk::store::{ObjectStore, StoreError};
 use konfidence_sdk::text::OneLine;
 use konfidence_sdk_application::services::Provenance;
@@ -14,7 +17,7 @@ use konfidence_types::history::Release;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::cluster::ClusterArgs;
+use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, complain, data, say_lines, version};
 use crate::git::naming::AppArgs;
@@ -63,14 +66,18 @@ fn when(text: &str) -> Result<When, &'static str> {
 /// Show a stage's past releases, newest first: what was released, by whom, and why
 #[derive(Args)]
 pub(crate) struct History {
-    /// Whose releases to show: an app, together with --to, as in `cart --to prod`; a Stage, as stage/NAME or
+    /// Whose releases to show: an app, in all stages or as in `cart --to prod`; a Stage, as stage/NAME or
     /// stage/LANDSCAPE/NAME; or, if you use `konfidence pipeline`, an Order (the custom resource for one stage of a
     /// pipeline), as order/NAME. With --to alone, the releases of all apps in that stage are shown
-    #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]), required_unless_present = "to")]
+    #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]), required_unless_present_any = ["to", "team"])]
     stage: Option<Subject>,
 
     #[command(flatten)]
     app: AppArgs,
+
+    /// Show the releases of the apps that this team has now: in the stage of --to, or else in all stages
+    #[arg(long, value_parser = crate::name::object, conflicts_with = "stage")]
+    team: Option<String>,
 
     /// Show only the releases promoted since this time. Write a time such as 2027-03-02T14:00+01:00, a date, or an age
     /// such as 7d. A time without an offset is in UTC
@@ -94,6 +101,9 @@ struct Row<'a> {
     /// It is given only in a list of several apps.
     #[serde(skip_serializing_if = "Option::is_none")]
     app: Option<&'a str>,
+    /// It is given only in a list of several stages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stage: Option<&'a str>,
     outcome: &'static str,
     #[serde(flatten)]
     release: &'a Release,
@@ -106,9 +116,16 @@ struct Row<'a> {
 
 impl History {
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
-        let Some(mut subject) = self.stage.take() else { return self.run_for_all_apps().await };
+        let Some(mut subject) = self.stage.take() else { return self.run_without_name().await };
         self.app.locate(&mut subject)?;
         let cluster = self.cluster.connect().await?;
+        if subject.kind == Kind::Stages && subject.landscape.is_none() {
+            let apps = std::slice::from_ref(&subject.name);
+            let stages = stages_of(&cluster, apps).await?;
+            if stages.len() > 1 {
+                return self.run_for_several(&cluster, &stages, Some(apps)).await;
+            }
+        }
         let unit = match subject.kind {
             Kind::Orders => Unit::order(&cluster.namespace, &subject.name),
             _ => match subject.stage(&cluster).await {
@@ -142,6 +159,7 @@ impl History {
             .enumerate()
             .map(|(index, release)| Row {
                 app: None,
+                stage: None,
                 outcome: outcome(releases, index),
                 release,
                 origin: origin(release),
@@ -159,18 +177,42 @@ impl History {
         self.print(&rows, events.collect(), cluster.clock.now())
     }
 
-    async fn run_for_all_apps(self) -> Result<(), Failure> {
+    async fn run_without_name(&self) -> Result<(), Failure> {
         let cluster = self.cluster.connect().await?;
-        let (stage, now) = (self.app.to.as_deref().unwrap_or_default(), cluster.clock.now());
-        let histories = cluster.in_project(async |project| project.histories(stage).await).await?;
+        let apps = match &self.team {
+            Some(team) => Some(cluster.project().apps_of_team(team, self.app.to.as_deref()).await?),
+            None => None,
+        };
+        let stages = match &self.app.to {
+            Some(stage) => BTreeSet::from([stage.clone()]),
+            None => stages_of(&cluster, apps.as_deref().unwrap_or_default()).await?,
+        };
+        self.run_for_several(&cluster, &stages, apps.as_deref()).await
+    }
+
+    /// Prints one list for `apps`, or else for all apps, in `stages`.
+    async fn run_for_several(
+        &self,
+        cluster: &Cluster,
+        stages: &BTreeSet<String>,
+        apps: Option<&[String]>,
+    ) -> Result<(), Failure> {
+        let (mut histories, now) = (Vec::new(), cluster.clock.now());
+        for stage in stages {
+            let all = cluster.project().histories(stage).await?.into_iter();
+            let own = all.filter(|(app, _)| apps.is_none_or(|apps| apps.contains(app)));
+            histories.extend(own.map(|(app, history)| (app, self.app.to.is_none().then_some(stage.as_str()), history)));
+        }
         if histories.is_empty() {
             return Err(Failure::NotFound(format!(
-                "no app has a history in the stage {stage} of {}: check its name, and that the controllers run the domain history",
+                "no {}app has a history in the stage {} of {}: check its name, and that the controllers run the domain history",
+                if apps.is_some() { "such " } else { "" },
+                Vec::from_iter(stages.iter().cloned()).join(" or "),
                 cluster.namespace
             )));
         }
         let (mut rows, mut events) = (Vec::new(), Vec::new());
-        for (app, history) in &histories {
+        for (app, stage, history) in &histories {
             let releases = &history.spec.releases;
             let serving = self.at.map(|when| {
                 let time = when.instant(now);
@@ -183,13 +225,15 @@ impl History {
             rows.extend(releases.iter().enumerate().filter(|(_, release)| is_shown(release)).map(
                 |(index, release)| Row {
                     app: Some(app),
+                    stage: *stage,
                     outcome: outcome(releases, index),
                     release,
                     origin: None,
                     secrets: Vec::new(),
                 },
             ));
-            events.extend(history.spec.lifts.iter().map(|lift| (lift.time.clone(), format!("{app}: {lift}"))));
+            let subject = stage.map_or_else(|| app.clone(), |stage| format!("{app} in {stage}"));
+            events.extend(history.spec.lifts.iter().map(|lift| (lift.time.clone(), format!("{subject}: {lift}"))));
         }
         rows.sort_by(|one, other| other.release.promoted_at.cmp(&one.release.promoted_at));
         self.print(&rows, events, now)
@@ -210,6 +254,13 @@ impl History {
     }
 }
 
+/// Returns the stages that have one of `apps`.
+async fn stages_of(cluster: &Cluster, apps: &[String]) -> Result<BTreeSet<String>, Failure> {
+    let all = cluster.project().stages().await.map_err(|error| cluster.read_failure(error))?;
+    let own = all.into_iter().filter(|(name, stage)| apps.contains(&name.name) && is_of_app(stage));
+    Ok(own.map(|(name, _)| name.landscape).collect())
+}
+
 /// Warns if a release that the history has missed may have served at `time`, in place of `serving`.
 fn warn_of_gaps(releases: &[Release], serving: &Release, time: Timestamp) {
     let later: Vec<_> = releases.iter().take_while(|it| !std::ptr::eq(*it, serving)).collect();
@@ -227,6 +278,10 @@ fn app_column(rows: &[Row<'_>]) -> &'static [&'static str] {
     if rows.iter().any(|row| row.app.is_some()) { &["app"] } else { &[] }
 }
 
+fn stage_column(rows: &[Row<'_>]) -> &'static [&'static str] {
+    if rows.iter().any(|row| row.stage.is_some()) { &["stage"] } else { &[] }
+}
+
 /// Returns a row for each release, and below it a line for each thing that people have written. The `events`, such as the lift of a
 /// policy, stand between them.
 fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
@@ -236,7 +291,7 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
     // A release through git is named by its changes.
     let is_through_git =
         rows.iter().any(|row| !row.release.changes.is_empty() || Versions::in_name(&row.release.vector).is_some());
-    let cells = |Row { app, outcome, release: it, .. }: &Row<'_>| {
+    let cells = |Row { app, stage, outcome, release: it, .. }: &Row<'_>| {
         let own = version(&it.vector, usual).to_owned();
         let names = match Versions::in_name(&it.vector) {
             _ if !is_through_git => vec![own, version(&it.previous, usual).into()],
@@ -245,10 +300,18 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
         };
         let rest =
             vec![(*outcome).into(), time(it.served_at.as_ref()), it.requested_by.clone(), it.approved_by.join(", ")];
-        [vec![time(it.promoted_at.as_ref())], Vec::from_iter(app.map(str::to_owned)), names, rest].concat()
+        [
+            vec![time(it.promoted_at.as_ref())],
+            app.iter().chain(stage).map(|name| (*name).to_owned()).collect(),
+            names,
+            rest,
+        ]
+        .concat()
     };
     let names: &[_] = if is_through_git { &["release"] } else { &["version", "before"] };
-    let headers = [&["promoted"], app_column(rows), names, &["outcome", "served", "asked by", "approved by"]].concat();
+    let headers =
+        [&["promoted"], app_column(rows), stage_column(rows), names, &["outcome", "served", "asked by", "approved by"]]
+            .concat();
     let headers: Vec<_> = headers.into_iter().map(str::to_owned).collect();
     let table = columns(&headers, &rows.iter().map(cells).collect::<Vec<_>>());
     let mut lines: Vec<_> = table.lines().take(1).map(str::to_owned).collect();
@@ -303,8 +366,9 @@ fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
     let headers = "promotedAt servedAt failedAt outcome vector previous promotion requestedBy reason approvedBy overrides rollback failure gap";
     // New columns come last, so that a sheet which reads the others by their position keeps working.
     let further = ["commit", "pullRequest", "mergedBy", "comments"];
-    writer.write_record(headers.split(' ').chain(app_column(rows).iter().copied()).chain(further))?;
-    for Row { app, outcome, release: it, .. } in rows {
+    let headers = headers.split(' ').chain(app_column(rows).iter().copied()).chain(further);
+    writer.write_record(headers.chain(stage_column(rows).iter().copied()))?;
+    for Row { app, stage, outcome, release: it, .. } in rows {
         let times = [&it.promoted_at, &it.served_at, &it.failed_at].map(|it| time(it.as_ref()));
         let overrides = it.overrides.iter().map(ToString::to_string).collect::<Vec<_>>().join(" | ");
         let texts = [
@@ -322,7 +386,8 @@ fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
         ];
         let comments = it.comments.iter().map(ToString::to_string).collect::<Vec<_>>().join(" | ");
         let further = [&*it.commit, &it.pull_request, &it.merged_by, &comments];
-        writer.write_record(times.into_iter().chain(texts.into_iter().chain(*app).chain(further).map(inert)))?;
+        let texts = texts.into_iter().chain(*app).chain(further).chain(*stage);
+        writer.write_record(times.into_iter().chain(texts.map(inert)))?;
     }
     writer.flush()?;
     Ok(String::from_utf8_lossy(writer.get_ref()).into_owned())
@@ -336,9 +401,15 @@ mod tests {
     fn h8_a_text_is_no_formula_and_stays_in_its_cell() {
         let mut release = Release::default();
         (release.requested_by, release.reason) = ("@anna".into(), " =SUM(A1),\"x\";+1\nnext".into());
-        let sheet =
-            spreadsheet(&[Row { app: None, outcome: "Served", release: &release, origin: None, secrets: Vec::new() }])
-                .expect("a sheet");
+        let sheet = spreadsheet(&[Row {
+            app: None,
+            stage: None,
+            outcome: "Served",
+            release: &release,
+            origin: None,
+            secrets: Vec::new(),
+        }])
+        .expect("a sheet");
         assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,,,,,"#));
     }
 
@@ -349,7 +420,14 @@ mod tests {
             (release.rollback, release.requested_by, release.reason) = (is_rollback, "anna".into(), "tested".into());
             release.comments =
                 comments.map(|(by, text)| konfidence_types::history::ApprovalComment::new(by, text)).into();
-            let rows = [Row { app: None, outcome: "Served", release: &release, origin: None, secrets: Vec::new() }];
+            let rows = [Row {
+                app: None,
+                stage: None,
+                outcome: "Served",
+                release: &release,
+                origin: None,
+                secrets: Vec::new(),
+            }];
             table(&rows, &[]).lines().skip(2).map(str::trim).collect::<Vec<_>>().join("|")
         };
         assert_eq!(below(false, [("ben", "tested"), ("carla", "fine")]), "ben commented: tested|carla commented: fine");
@@ -366,7 +444,14 @@ mod tests {
         (release.commit, release.merged_by) = ("a1b2".into(), "carla".into());
         release.pull_request = "https://git.example/pulls/7".into();
         release.comments.push(konfidence_types::history::ApprovalComment::new("ben", "tested"));
-        let rows = [Row { app: Some("cart"), outcome: "Served", release: &release, origin: None, secrets: Vec::new() }];
+        let rows = [Row {
+            app: Some("cart"),
+            stage: None,
+            outcome: "Served",
+            release: &release,
+            origin: None,
+            secrets: Vec::new(),
+        }];
         let sheet = spreadsheet(&rows).expect("a sheet");
         assert!(sheet.contains(",gap,app,commit,pullRequest,mergedBy,comments\n"), "{sheet}");
         assert!(sheet.ends_with(",cart,a1b2,https://git.example/pulls/7,carla,ben commented: tested\n"), "{sheet}");

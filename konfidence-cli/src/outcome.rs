@@ -68,6 +68,20 @@ impl ResultArgs {
     ) -> Result<(), Failure> {
         self.output.map_or_else(|| say(message), |format| format.print(object))
     }
+
+    /// Prints the message of each object, or the objects as one list if a format was requested.
+    pub(crate) fn report_each<K: Resource<DynamicType = ()> + Serialize>(
+        &self,
+        all: &[(String, K)],
+    ) -> Result<(), Failure> {
+        let format = match self.output {
+            Some(ResultFormat::Json) => ObjectFormat::Json,
+            Some(ResultFormat::Yaml) => ObjectFormat::Yaml,
+            _ => return all.iter().try_for_each(|(message, object)| self.report(object, message.clone())),
+        };
+        let items: Vec<_> = all.iter().map(|(_, object)| object).collect();
+        format.print(&json!({"apiVersion": "v1", "kind": "List", "items": items}))
+    }
 }
 
 /// Arguments of a command after which a promotion can run.

@@ -1,4 +1,4 @@
-//! The projects that a user may read, for `konfidence status -A`.
+//! The projects that a user may read, for `status -A` and `freeze -A`.
 
 use std::collections::BTreeSet;
 

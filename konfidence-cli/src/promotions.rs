@@ -49,6 +49,10 @@ pub(crate) struct Approve {
     #[arg(long, requires = "to", conflicts_with = "name")]
     all: bool,
 
+    /// With --all: approve only the apps of this team
+    #[arg(long, requires = "all", conflicts_with = "name", value_parser = name::object)]
+    team: Option<String>,
+
     /// With --all or several apps: the code that covers their reviews, as `konfidence diff --to STAGE` prints it. Without
     /// this option, the command only shows the reviews
     #[arg(long, requires = "to", value_parser = name::text)]
@@ -72,8 +76,8 @@ impl Approve {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let ([name], None) = (&*self.names, &self.code) else {
             let stage = self.candidate.stage_of_several()?;
-            let selection =
-                Selection { cluster: &self.outcome.result.cluster.connect().await?, stage, apps: &self.names };
+            let cluster = &self.outcome.result.cluster.connect().await?;
+            let selection = Selection { cluster, stage, apps: &self.names, team: self.team.as_deref() };
             let comment = self.comment.as_deref().unwrap_or_default();
             return Box::pin(selection.approve(self.code.as_deref(), comment, &self.outcome)).await;
         };

@@ -36,6 +36,14 @@ const SERVING: usize = 2;
 /// Show which version is in each stage of a project, what has failed, and what is waiting
 #[derive(Args)]
 pub(crate) struct Status {
+    /// For promotion through git: show only these apps
+    #[arg(value_name = "APP", value_parser = crate::name::object, conflicts_with_all = ["team", "all_namespaces"])]
+    apps: Vec<String>,
+
+    /// Show only the apps of this team
+    #[arg(long, value_parser = crate::name::object, conflicts_with = "all_namespaces")]
+    team: Option<String>,
+
     /// Print the project's status as JSON or YAML
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
@@ -68,6 +76,10 @@ impl Status {
         if self.all_namespaces {
             return Box::pin(self.of_all_projects(cluster)).await;
         }
+        if !self.apps.is_empty() || self.team.is_some() {
+            let status = Box::pin(self.of_some_apps(&cluster)).await.map_err(|error| cluster.read_failure(error))?;
+            return Box::pin(self.print(&cluster, status)).await;
+        }
         let status = cluster.project().status().await;
         if status.as_ref().ok().is_none_or(|status| status.chains.is_empty())
             && !matches!(status, Err(ProjectError::Store(StoreError::Unavailable { .. })))
@@ -85,16 +97,28 @@ impl Status {
             complain(format!("namespace {} does not exist: name that of a project with -n", status.project));
             return self.output.map_or(Ok(()), |format| format.print(&status));
         }
-        hints::no_controller(&cluster).await.into_iter().for_each(complain);
+        Box::pin(self.print(&cluster, status)).await
+    }
+
+    async fn of_some_apps(&self, cluster: &Cluster) -> Result<project::Status, ProjectError> {
+        let project = cluster.project();
+        match &self.team {
+            Some(team) => project.status_of(&project.apps_of_team(team, None).await?).await,
+            None => project.status_of(&self.apps).await,
+        }
+    }
+
+    async fn print(&self, cluster: &Cluster, status: project::Status) -> Result<(), Failure> {
+        hints::no_controller(cluster).await.into_iter().for_each(complain);
         let mut serving = status.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.serving);
         if serving.any(|serving| serving.has_application) {
-            hints::absent_controllers(&cluster).await.into_iter().for_each(complain);
+            hints::absent_controllers(cluster).await.into_iter().for_each(complain);
         }
-        let printed = Printed { status, origins: origins::stored(&cluster).await };
-        crate::git::apps::notes_on_checkout(&cluster).await.into_iter().flatten().for_each(complain);
+        let printed = Printed { status, origins: origins::stored(cluster).await };
+        crate::git::apps::notes_on_checkout(cluster).await.into_iter().flatten().for_each(complain);
         match self.output {
             Some(format) => format.print(&printed),
-            None => printed.show(&cluster, self.all).await,
+            None => printed.show(cluster, self.all || !self.apps.is_empty()).await,
         }
     }
 

@@ -89,7 +89,7 @@ git commit -qam edits; git push -q
 until konfidence approve cart --to prod --version v2 --wait; do ((SECONDS < 600)); sleep 1; done
 git pull -q; grep v2 prod/cart.yaml
 konfidence history cart --to prod | grep 'v1 → v2'; konfidence explain cart --to prod | grep 'wanted: cart v2'
-konfidence history cart |& grep 'write --to dev or --to prod'; konfidence freeze prod -m stop |& grep landscape/prod
+konfidence pause cart |& grep 'write --to dev or --to prod'; konfidence freeze prod -m stop |& grep landscape/prod
 konfidence suspend cart --to prod; konfidence resume cart --to prod | grep 'cart-to-prod resumed'
 konfidence resume cart --to prod | grep 'continue any commit or revert'
 konfidence rollback cart --to prod --version v1 -m slow --wait | grep 'serves cart v1'

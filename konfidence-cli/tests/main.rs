@@ -18,4 +18,5 @@ mod released;
 mod routing;
 mod schema;
 mod support;
+mod teams;
 mod upgrade;

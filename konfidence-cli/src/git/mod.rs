@@ -9,6 +9,7 @@ pub(crate) mod naming;
 pub(crate) mod rollback;
 pub(crate) mod setup;
 pub(crate) mod table;
+pub(crate) mod wait;
 pub(crate) mod whole_stage;
 
 use std::path::Path;

@@ -16,16 +16,29 @@ pub(crate) struct Selection<'a> {
     pub(crate) cluster: &'a Cluster,
     pub(crate) stage: &'a str,
     pub(crate) apps: &'a [String],
+    /// The team whose apps are meant, in place of `apps`.
+    pub(crate) team: Option<&'a str>,
 }
 
 impl Selection<'_> {
+    async fn names(&self) -> Result<Vec<String>, Failure> {
+        let Some(team) = self.team else { return Ok(self.apps.to_vec()) };
+        let apps = self.cluster.project().apps_of_team(team, Some(self.stage)).await;
+        apps.map_err(|error| self.cluster.read_failure(error))
+    }
+
     async fn review(&self) -> Result<StageReview, Failure> {
-        let reviewing = self.cluster.in_project(async |project| project.review_stage(self.stage, self.apps).await);
+        let apps = self.names().await?;
+        let reviewing = self.cluster.in_project(async |project| project.review_stage(self.stage, &apps).await);
         Ok(reviewing.await?)
     }
 
     fn command(&self, review: &StageReview) -> String {
-        let apps = if self.apps.is_empty() { "--all".into() } else { self.apps.join(" ") };
+        let apps = match self.team {
+            Some(team) => format!("--all --team {team}"),
+            None if self.apps.is_empty() => "--all".into(),
+            None => self.apps.join(" "),
+        };
         format!("konfidence approve {apps} --to {} -n {} --code {}", self.stage, self.cluster.namespace, review.code)
     }
 
@@ -106,8 +119,9 @@ impl Selection<'_> {
         outcome: &OutcomeArgs,
     ) -> Result<(), Failure> {
         let Some(code) = code else { return self.refuse(&[]).await };
+        let apps = self.names().await?;
         let approving = self.cluster.decide(comment, async |project, request| {
-            Ok(project.approve_stage(self.stage, self.apps, code, &request).await)
+            Ok(project.approve_stage(self.stage, &apps, code, &request).await)
         });
         let (approval, caller) = match approving.await? {
             (Ok(approval), caller) => (approval, caller),
@@ -142,7 +156,7 @@ impl Selection<'_> {
         let left_out = approval.rest.left_out.iter().flat_map(|left_out| self.lines_of_left_out(left_out));
         left_out.for_each(|text| text.lines().for_each(quote));
         let has_rest = !approval.rest.reviews.is_empty() || !approval.rest.left_out.is_empty();
-        if has_rest && !self.apps.is_empty() {
+        if has_rest && self.team.is_none() && !self.apps.is_empty() {
             return reported.and(Err(Failure::Refused("not all of the apps that you have named were approved".into())));
         }
         reported

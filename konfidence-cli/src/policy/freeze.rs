@@ -8,8 +8,9 @@ use konfidence_sdk_core::clock::{after, parse_duration};
 use konfidence_sdk_core::policy::{StageName, freeze_environment};
 use konfidence_types::policy::{ENFORCED, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
-use kube::ResourceExt;
+use kube::{Api, ResourceExt};
 
+use super::wide_freeze::ScopeArgs;
 use super::{Subject, for_gatekeepers};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
@@ -24,7 +25,7 @@ use crate::wait::Watch;
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
 const PLACES: &[Kind] = &[Kind::Stages, Kind::Landscapes, Kind::Environments];
 
-/// A stage or a landscape: block all promotions to it, for example during an incident
+/// A stage, a landscape, a team or all projects: block all promotions to it, for example during an incident
 ///
 /// The freeze lasts until you run `konfidence unfreeze`, or until the time of --for has passed. It does not stop a
 /// rollout that is already under way; use `konfidence abort` for that. If you use `konfidence pipeline`, you can also
@@ -34,11 +35,14 @@ pub(crate) struct Freeze {
     /// What to freeze: one app, together with --to, as in `cart --to prod`; all Stages of a landscape, as
     /// landscape/NAME; one Stage, as stage/NAME or stage/LANDSCAPE/NAME; or, if you use `konfidence pipeline`, an
     /// Environment (a group of clusters that a pipeline deploys to), as environment/NAME
-    #[arg(value_parser = Subject::of(PLACES))]
-    place: Subject,
+    #[arg(value_parser = Subject::of(PLACES), required_unless_present_any = ["team", "all_namespaces"])]
+    place: Option<Subject>,
 
     #[command(flatten)]
     app: AppArgs,
+
+    #[command(flatten)]
+    scope: ScopeArgs,
 
     /// The reason for the freeze. Everyone who can read the project can see it
     #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
@@ -54,34 +58,54 @@ pub(crate) struct Freeze {
 }
 
 impl Freeze {
-    pub(crate) async fn run(mut self) -> Result<(), Failure> {
-        self.app.locate(&mut self.place)?;
+    async fn request(&self, cluster: &Cluster) -> Result<Request, Failure> {
+        let request = Request::from(cluster.author().await?).comment(&self.reason);
+        Ok(self.duration.into_iter().fold(request, Request::lasting))
+    }
+
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        if let Some(wide) = self.scope.wide(self.place.as_ref(), &self.app)? {
+            let cluster = self.result.cluster.connect().await?;
+            let request = self.request(&cluster).await?;
+            return Box::pin(wide.run(cluster, &request, true, &self.result)).await;
+        }
+        let place = located(self.place.as_ref(), &self.app)?;
         let cluster = self.result.cluster.connect().await?;
-        let message = |until: Option<Timestamp>| {
-            let end = until.map_or("further notice".into(), |until| format!("{until:.0}"));
-            format!("{} is frozen until {end}", describe(&self.place))
-        };
-        if self.place.kind == Kind::Environments {
-            let (key, by) = (Key::new(&cluster.namespace, &self.place.name), cluster.caller().await?);
+        if place.kind == Kind::Environments {
+            let (key, by) = (Key::new(&cluster.namespace, &place.name), cluster.caller().await?);
             let now = cluster.clock.now();
             let until = self.duration.map(|duration| after(now, duration.as_signed_duration()));
             let (environment, warning) =
                 freeze_environment(&cluster.store, &key, Some((&by, &self.reason, until)), now).await?;
             warn(warning.as_slice());
-            return self.result.report(&*environment, message(until));
+            return self.result.report(&*environment, message(&describe(&place), until));
         }
-        let stage = stage_of(&cluster, &self.place).await?;
-        let request = Request::from(cluster.author().await?).comment(&self.reason);
-        let request = self.duration.into_iter().fold(request, Request::lasting);
+        let stage = stage_of(&cluster, &place).await?;
+        let request = self.request(&cluster).await?;
         let freezing = cluster.in_project(async |project| match &stage {
             Some(stage) => project.freeze(stage.into(), &request).await,
-            None => project.freeze_landscape(&self.place.name, &request).await,
+            None => project.freeze_landscape(&place.name, &request).await,
         });
         let frozen = freezing.await.map_err(|error| for_gatekeepers("freeze a stage", error))?;
         warn(&frozen.warnings);
-        let until = frozen.object.spec.gates.iter().find_map(|gate| Some(gate.freeze.as_ref()?.until.as_ref()?.0));
-        self.result.report(&settled(&cluster, &frozen.object).await?, message(until))
+        self.result.report(&settled(&cluster, &frozen.object).await?, frozen_until(&describe(&place), &frozen.object))
     }
+}
+
+fn message(subject: &str, until: Option<Timestamp>) -> String {
+    let end = until.map_or("further notice".into(), |until| format!("{until:.0}"));
+    format!("{subject} is frozen until {end}")
+}
+
+/// Says for how long `policy` freezes `subject`.
+pub(super) fn frozen_until(subject: &str, policy: &StagePolicy) -> String {
+    message(subject, policy.spec.gates.iter().find_map(|gate| Some(gate.freeze.as_ref()?.until.as_ref()?.0)))
+}
+
+fn located(place: Option<&Subject>, app: &AppArgs) -> Result<Subject, Failure> {
+    let mut place = place.cloned().ok_or_else(|| Failure::Usage("name a stage or a landscape".into()))?;
+    app.locate(&mut place)?;
+    Ok(place)
 }
 
 fn positive_duration(text: &str) -> Result<GoDuration, String> {
@@ -93,38 +117,44 @@ fn positive_duration(text: &str) -> Result<GoDuration, String> {
     }
 }
 
-/// A stage or a landscape: let promotions into it again after `konfidence freeze`
+/// A stage, a landscape, a team or all projects: let promotions into it again after `konfidence freeze`
 #[derive(Args)]
 pub(crate) struct Unfreeze {
     /// What to unfreeze, written as it was for `konfidence freeze`, such as landscape/prod, stage/NAME, or an app
     /// together with --to
-    #[arg(value_parser = Subject::of(PLACES))]
-    place: Subject,
+    #[arg(value_parser = Subject::of(PLACES), required_unless_present_any = ["team", "all_namespaces"])]
+    place: Option<Subject>,
 
     #[command(flatten)]
     app: AppArgs,
+
+    #[command(flatten)]
+    scope: ScopeArgs,
 
     #[command(flatten)]
     result: ResultArgs,
 }
 
 impl Unfreeze {
-    pub(crate) async fn run(mut self) -> Result<(), Failure> {
-        self.app.locate(&mut self.place)?;
-        let (cluster, message) = (
-            self.result.cluster.connect().await?,
-            format!("the emergency stop of {} has ended", describe(&self.place)),
-        );
-        if self.place.kind == Kind::Environments {
-            let key = Key::new(&cluster.namespace, &self.place.name);
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        if let Some(wide) = self.scope.wide(self.place.as_ref(), &self.app)? {
+            let cluster = self.result.cluster.connect().await?;
+            let request = Request::from(cluster.author().await?);
+            return Box::pin(wide.run(cluster, &request, false, &self.result)).await;
+        }
+        let place = located(self.place.as_ref(), &self.app)?;
+        let (cluster, message) =
+            (self.result.cluster.connect().await?, format!("the emergency stop of {} has ended", describe(&place)));
+        if place.kind == Kind::Environments {
+            let key = Key::new(&cluster.namespace, &place.name);
             let (environment, _) = freeze_environment(&cluster.store, &key, None, cluster.clock.now()).await?;
             return self.result.report(&*environment, message);
         }
-        let stage = stage_of(&cluster, &self.place).await?;
+        let stage = stage_of(&cluster, &place).await?;
         let request = Request::from(cluster.author().await?);
         let ending = cluster.in_project(async |project| match &stage {
             Some(stage) => project.unfreeze(stage.into(), &request).await,
-            None => project.unfreeze_landscape(&self.place.name, &request).await,
+            None => project.unfreeze_landscape(&place.name, &request).await,
         });
         let ended = ending.await.map_err(|error| for_gatekeepers("end a freeze", error))?;
         warn(&ended.warnings);
@@ -169,9 +199,10 @@ async fn stage_of(cluster: &Cluster, place: &Subject) -> Result<Option<StageName
 }
 
 /// Waits until `written` is enforced or, if it is lifted, gone. Returns its last state.
-async fn settled(cluster: &Cluster, written: &StagePolicy) -> Result<StagePolicy, Failure> {
+pub(super) async fn settled(cluster: &Cluster, written: &StagePolicy) -> Result<StagePolicy, Failure> {
     let (mut watch, mut last, name) = (Watch::default(), written.clone(), written.name_any());
-    let watched = watch.until(cluster, cluster.api(), &name, |seen| {
+    let api = Api::<StagePolicy>::namespaced(cluster.client.clone(), &written.namespace().unwrap_or_default());
+    let watched = watch.until(cluster, api, &name, |seen| {
         let Some(seen) = seen else { return Ok(written.spec.lifted) };
         last = seen;
         let enforced = last.condition(ENFORCED).filter(|it| it.observed_generation >= written.metadata.generation);

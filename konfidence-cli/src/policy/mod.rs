@@ -5,6 +5,7 @@ mod freeze;
 mod records;
 mod rollback;
 mod rollout;
+mod wide_freeze;
 
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::{Endorsed, ProjectError};

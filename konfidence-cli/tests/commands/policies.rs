@@ -66,3 +66,36 @@ fn a_reason_is_no_formula_in_a_spreadsheet() {
         dev.konfidence(&["history", "stage/dev", "-o", "csv"]).stdout.contains(r#""'=SUM(1,""2"")""#)
     });
 }
+
+/// V170
+#[test]
+fn one_freeze_stops_all_projects() {
+    let dev = Dev::with_three_stages();
+    let other = dev.folder.join("mill.yaml");
+    let objects = "{apiVersion: v1, kind: Namespace, metadata: {name: mill}}\n---\n\
+        {apiVersion: konfidence.cloud/v1alpha1, kind: Landscape, metadata: {name: wind, namespace: mill}, spec: {}}";
+    std::fs::write(&other, objects).expect("a file");
+    dev.kubectl(&["apply", "-f", &other.to_string_lossy()]).ok();
+    eventually("the new project can be frozen", || {
+        dev.konfidence(&["freeze", "landscape/wind", "-n", "mill", "-m", "Storm"]).code == Some(0)
+    });
+    let freezes = || dev.konfidence(&["get", "policies", "-A"]).ok();
+
+    let frozen = dev.konfidence(&["freeze", "-A", "-m", "Fire", "--for", "1h"]);
+    assert!(frozen.stderr.contains("project mill: it is already frozen for longer"), "{}", frozen.stderr);
+    assert!(frozen.ok().contains("of project bakery is frozen until"));
+    let ended = dev.konfidence(&["unfreeze", "-A", "landscape/wind"]);
+    assert!(ended.stderr.contains("project bakery has no landscape wind"), "{}", ended.stderr);
+    assert!(freezes().contains("bakery") && !freezes().contains("mill"));
+    dev.konfidence(&["unfreeze", "-A"]).ok();
+    assert!(!freezes().contains("freeze."));
+    dev.konfidence(&["freeze", "-A", "--to", "sea", "-m", "Fire"]).fails(4, &["no project has such a landscape"]);
+
+    // A Landscape whose namespace is taken refuses the freeze, and stops no other.
+    let taken = "{apiVersion: konfidence.cloud/v1alpha1, kind: Landscape, metadata: {name: aft, namespace: mill}, \
+        spec: {namespace: bakery}}";
+    std::fs::write(&other, taken).expect("a file");
+    dev.kubectl(&["apply", "-f", &other.to_string_lossy()]).ok();
+    dev.konfidence(&["freeze", "-A", "-m", "Fire"]).fails(3, &["not frozen: landscape aft of project mill"]);
+    assert!(freezes().contains("freeze.wind"));
+}

@@ -163,6 +163,15 @@ pub enum ProjectError {
         /// A sentence about each review that has changed since the code was made.
         differences: Vec<String>,
     },
+    /// No app of the project, or of the stage, belongs to a team with this name.
+    #[error("{message}")]
+    #[non_exhaustive]
+    UnknownTeam {
+        /// The name that was given.
+        team: String,
+        /// The error message, which names those that exist.
+        message: String,
+    },
     /// The stage or the project has no app with this name.
     #[error("{message}")]
     #[non_exhaustive]
@@ -226,6 +235,7 @@ impl ProjectError {
             Self::ConsentRequired { undoes_hotfix: false, .. } => (RefusalClass::Refused, "FailedInSource"),
             Self::ConsentRequired { .. } | Self::OutdatedHotfix(_) => (RefusalClass::Refused, "HotfixAtStake"),
             Self::NoCandidate { .. } => (RefusalClass::NotFound, "NoCandidate"),
+            Self::UnknownTeam { .. } => (RefusalClass::NotFound, "UnknownTeam"),
             Self::UnknownApp { .. } => (RefusalClass::NotFound, "UnknownApp"),
             Self::ReviewChanged { .. } | Self::ReviewsChanged { .. } => (RefusalClass::Refused, "Changed"),
             Self::ReadOnly { .. } => (RefusalClass::Refused, "ReadOnly"),

@@ -9,6 +9,7 @@ mod onboarding;
 mod operations;
 mod outlook;
 mod patterns;
+mod phases;
 mod proposals;
 mod search;
 mod statuses;

@@ -17,6 +17,8 @@ use kube::ResourceExt;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::phases::{self, ReleasePhase};
+
 /// The version of a Stage that has not read git.
 pub(super) const UNREAD: &str = "?";
 
@@ -91,6 +93,8 @@ pub struct Cell {
     pub version: String,
     /// The state of the current version, such as running or failed.
     pub state: State,
+    /// How far the current version has come, as `konfidence wait` sees it.
+    pub phase: ReleasePhase,
     /// The component's other versions for this stage: first any version that is being released or whose release was
     /// aborted or reverted, then the candidate that is waiting for promotion.
     pub next: Vec<Next>,
@@ -109,6 +113,8 @@ pub struct Next {
     pub version: String,
     /// What this version is waiting for, or whether its release failed or was aborted.
     pub state: State,
+    /// How far this version has come, as `konfidence wait` sees it.
+    pub phase: ReleasePhase,
     /// The name of this version's promotion while that promotion is waiting to start, and `None` otherwise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub promotion: Option<String>,
@@ -161,6 +167,7 @@ pub(super) fn of(stage: &Stage, ledger: &Ledger) -> BTreeMap<String, Cell> {
         stage_name: stage.name_any(),
         version: version.into(),
         state,
+        phase: ReleasePhase::Unknown,
         next: Vec::new(),
         is_frozen: false,
     };
@@ -192,6 +199,7 @@ pub(super) fn of(stage: &Stage, ledger: &Ledger) -> BTreeMap<String, Cell> {
             cell.next.extend(change.to.clone().map(|version| Next {
                 version,
                 state: State::Deploying,
+                phase: ReleasePhase::Deploying,
                 promotion: None,
                 link: None,
                 is_rollback: false,
@@ -201,6 +209,7 @@ pub(super) fn of(stage: &Stage, ledger: &Ledger) -> BTreeMap<String, Cell> {
         }
         let next = wanted.iter().find(|change| change.component == name).and_then(|change| change.to.clone());
         cell.next.extend(next.map(|version| uncommitted(stage, ledger, version)));
+        phases::set(&mut cell, name, stage, ledger);
         (name.to_owned(), cell)
     });
     cells.collect()
@@ -243,6 +252,7 @@ fn uncommitted(stage: &Stage, ledger: &Ledger, version: String) -> Next {
     Next {
         version,
         state: progress,
+        phase: ReleasePhase::Waiting,
         promotion: None,
         link: request.map(|request| request.message.clone()),
         is_rollback,

@@ -3,8 +3,8 @@
 //! For a project that is released through git, [`Project::versions`] returns the table that `konfidence status` and the
 //! web console show. [`Project::candidates`] lists the versions of one app that wait for promotion to one stage, and
 //! [`Project::approve_version`] approves one of these candidates. [`Project::review_stage`] and
-//! [`Project::approve_stage`] do the same for all apps of a stage. [`Versions`] compares the component versions of any
-//! two vectors.
+//! [`Project::approve_stage`] do the same for all apps of a stage. [`Project::phase`] says how far one version has
+//! come. [`Versions`] compares the component versions of any two vectors.
 //!
 //! In every kind of project, [`StageState`] says how one Stage is doing, and [`Project::changes`] reports what happens to
 //! the versions. [`Project::outlook`] says what happens next to a promotion.
@@ -15,14 +15,17 @@ mod changes;
 mod code;
 mod decisions;
 mod effects;
+mod filters;
 mod listing;
 mod notes;
 mod outlook;
+mod phases;
 mod rollbacks;
 mod spread;
 mod stage_review;
 mod stage_state;
 mod table;
+mod wanted;
 mod whole_stage;
 
 use std::sync::Arc;
@@ -42,6 +45,7 @@ use kube::ResourceExt;
 pub use self::cells::{Cell, Next, State};
 pub use self::changes::{ChangeKind, StageChange};
 pub use self::notes::Note;
+pub use self::phases::ReleasePhase;
 pub use self::stage_review::{LeftOut, StageReview};
 pub use self::stage_state::StageState;
 pub use self::table::{Row, VersionTable};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use konfidence_sdk_core::marks::apps::{ADOPTED, InGit};
 use konfidence_sdk_core::marks::holds::is_renewal;
+use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_core::marks::{Marked, ROLLBACK};
 use konfidence_sdk_core::release::named::is_same_version;
 use konfidence_types::{VectorPromotion, VectorTemplate};
@@ -15,7 +16,7 @@ use serde::Serialize;
 
 use super::cells::{self, Cell, Next, State};
 use super::notes::{self, Note};
-use super::{LandscapeStage, Review, decisions, review, rollbacks};
+use super::{LandscapeStage, Review, decisions, phases, review, rollbacks};
 use crate::kernel::Remedy;
 use crate::policy::{GateKind, GateState, StageGates};
 use crate::promotion::{FlowOverview, Overview, PromotionOverview, WaitOverview};
@@ -53,6 +54,9 @@ pub struct VersionTable {
 pub struct Row {
     /// The row's label: the name of the app or component, or `APP/COMPONENT` if the app has several components.
     pub name: String,
+    /// The team of the app, if `konfidence.yaml` gives it one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub team: Option<String>,
     /// One cell for each stage, in the order of [`VersionTable::stages`]. A cell is `None` if the component does not
     /// exist in that stage.
     pub cells: Vec<Option<Cell>>,
@@ -146,6 +150,7 @@ pub(super) fn table(
         Note { apps: Vec::new(), stage: String::new(), state: State::Held, text }
     }));
     table.notes.extend(templates.iter().flat_map(|template| notes::of_new_apps(template)));
+    table.notes.extend(templates.iter().filter_map(|template| notes::of_file(template)));
     table.notes.extend(notes::of_token(stages));
     table.notes.extend(notes::of_grants(stages));
     notes::merge(&mut table.notes);
@@ -190,6 +195,7 @@ impl Builder<'_> {
                 *cell = cell.take().or(unread.clone());
             }
         }
+        let team = stages.iter().find_map(|landscape_stage| landscape_stage.stage.team());
         let is_alone = rows.len() == 1;
         self.table.rows.extend(rows.into_iter().map(|(component, cells)| {
             let name = match app {
@@ -197,7 +203,7 @@ impl Builder<'_> {
                 Some(app) => format!("{app}/{component}"),
                 None => component,
             };
-            Row { name, cells }
+            Row { name, team: team.map(str::to_owned), cells }
         }));
     }
 
@@ -259,7 +265,7 @@ impl Builder<'_> {
             for (shown, stored) in rollbacks.into_iter().take(1).chain(approved).chain(newest) {
                 let review = review(stored, landscape_stage, others, None, self.now);
                 let own_gates = gates.map(|gates| gates.of_promotion(&shown.name)).unwrap_or_default();
-                self.add_candidate(landscape_stage, &mut cells, (shown, own_gates), review);
+                self.add_candidate(landscape_stage, &mut cells, (shown, stored, own_gates), review);
             }
         }
         let rollback = self.rollbacks.get(&key).filter(|it| landscape_stage.is_rolled_back_by(it));
@@ -278,11 +284,11 @@ impl Builder<'_> {
         &mut self,
         landscape_stage: &LandscapeStage,
         cells: &mut BTreeMap<String, Cell>,
-        (shown, gates): (&PromotionOverview, &[GateState]),
+        (shown, stored, gates): (&PromotionOverview, &VectorPromotion, &[GateState]),
         review: Review,
     ) {
         let state = decisions::state(shown, gates);
-        add_to_cells(cells, &review, state);
+        add_to_cells(cells, &landscape_stage.ledger, (stored, &review), state);
         // The cell says these, and each gate has a note of its own.
         let waits = shown.waits.iter().filter(|wait| !["Approval", "Policy", "SourceNotActive"].contains(&wait.reason));
         let waits = waits.map(|wait| notes::with_remedy(&wait.text, wait.remedy.as_ref()));
@@ -297,15 +303,22 @@ impl Builder<'_> {
     }
 }
 
-fn add_to_cells(cells: &mut BTreeMap<String, Cell>, review: &Review, state: State) {
+fn add_to_cells(
+    cells: &mut BTreeMap<String, Cell>,
+    ledger: &Ledger,
+    (promotion, review): (&VectorPromotion, &Review),
+    state: State,
+) {
     for change in review.changes.iter().flatten() {
         if let Some((cell, version)) = cells.get_mut(&change.component).zip(change.to.clone()) {
             // The Stage may ask for the same version already, which is held until this promotion has passed.
             let held = cell.next.pop_if(|next| next.version == version && next.state == State::Held);
             let link = held.and_then(|held| held.link);
+            let phase = phases::of_candidate(promotion, ledger, &change.component, &version);
             cell.next.push(Next {
                 version,
                 state,
+                phase,
                 promotion: Some(review.promotion.clone()),
                 link,
                 is_rollback: review.rollback.is_some(),
