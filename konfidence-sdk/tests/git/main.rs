@@ -14,6 +14,7 @@ mod proposals;
 mod search;
 mod statuses;
 mod team_policies;
+mod teams;
 mod test_project;
 mod world;
 mod writes;

@@ -118,7 +118,7 @@ fn candidate(
             requires_running_pod: flow.require_running_pod,
             approves_configuration: flow.approve_configuration,
         },
-        is_gated: is_gated(view, id, now),
+        is_gated: is_gated(view, id, now) || (goes_forward && is_between_teams(view)),
         lacks_votes: *id == view.wanted.id
             && view.stage.value(&ALLOWANCE).and_then(|it| it.lacks_votes).as_deref() == Some(promoted_by(&*view.stage)),
         lost_cluster: view.loss().cloned(),
@@ -142,6 +142,11 @@ fn candidate(
 fn is_gated(view: &View, id: &str, now: Timestamp) -> bool {
     ablate!(SharesTheAllowance => return !view.is_active(id) && !Allowance::lets_begin(&*view.stage, &view.wanted.id, now));
     !view.is_active(id) && !Allowance::lets_begin(&*view.stage, id, now)
+}
+
+/// Returns whether the Stage's label, which selects its gates, names another team than its target does (V158).
+fn is_between_teams(view: &View) -> bool {
+    view.target.app.as_ref().is_some_and(|app| app.team.as_deref() != view.stage.team())
 }
 
 /// Returns what git has for a Stage that has no record of a release yet.
@@ -235,6 +240,11 @@ pub(super) fn verdict(view: &View, candidate: &Candidate, objections: &[Objectio
         changed.filter(|_| !forms::of(view).follows_git()).map_or(view.stage.name_any(), |change| change.component);
     let approve = format!("`konfidence approve {subject} --to {}`", view.landscape);
     Some(match first.effect {
+        Effect::WaitsForGates if candidate.consent.origin != Origin::Return && is_between_teams(view) => {
+            let message = "the version is held, because the Stage's label and its DeploymentTarget name different \
+                teams; have an admin run `konfidence setup`";
+            (Held, message.into())
+        }
         Effect::WaitsForGates => {
             let message = "the vector is waiting for the gates of the Stage's policies to \
                 open; `konfidence status` shows the gates";

@@ -53,6 +53,8 @@ pub(crate) struct CheckEntry {
 #[derive(Default)]
 pub(crate) struct Gates<'a> {
     pub(crate) approvals: Option<i32>,
+    /// The groups of a team whose members alone may approve and promote.
+    pub(crate) approvers: &'a [String],
     pub(crate) windows: &'a [WindowEntry],
     pub(crate) checks: &'a [CheckEntry],
 }
@@ -97,6 +99,16 @@ impl Gates<'_> {
                  move the gate to a stage after {stage}"
             );
             return Err(Mistake::new(place(&gate.name), why));
+        }
+        if !self.approvers.is_empty() {
+            let needs_approval = source.is_some() && (rules_of(target).require_approval || self.approvals.is_some());
+            policy.gates.push(gate("approvers", |gate| {
+                let votes = gate.approvals.get_or_insert_default();
+                votes.required = self.approvals.unwrap_or(1);
+                votes.groups = self.approvers.to_vec();
+                votes.exclusive = true;
+                votes.except_automatic = !needs_approval;
+            }));
         }
         if !self.checks.is_empty() {
             policy.rollout = Some(self.rollout(stage, target)?);

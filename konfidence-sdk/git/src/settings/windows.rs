@@ -45,7 +45,16 @@ pub(crate) enum Windows {
 
 /// Reads one window, or a list of them. It refuses an empty value, which would otherwise mean no gate.
 pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<WindowEntry>, D::Error> {
-    struct OneOrList;
+    read_at_least(from, 1)
+}
+
+/// Does the same for a team, whose empty list takes the stage's windows away.
+pub(crate) fn read_of_team<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Vec<WindowEntry>>, D::Error> {
+    read_at_least(from, 0).map(Some)
+}
+
+fn read_at_least<'de, D: Deserializer<'de>>(from: D, minimum: usize) -> Result<Vec<WindowEntry>, D::Error> {
+    struct OneOrList(usize);
 
     impl<'de> Visitor<'de> for OneOrList {
         type Value = Vec<WindowEntry>;
@@ -60,11 +69,11 @@ pub(crate) fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<WindowEntry
 
         fn visit_seq<S: SeqAccess<'de>>(self, list: S) -> Result<Self::Value, S::Error> {
             let windows = Vec::deserialize(SeqAccessDeserializer::new(list))?;
-            let is_usable = (1..=MAX_WINDOWS).contains(&windows.len());
+            let is_usable = (self.0..=MAX_WINDOWS).contains(&windows.len());
             is_usable.then_some(windows).ok_or_else(|| S::Error::custom(format!("list 1 to {MAX_WINDOWS} windows")))
         }
     }
-    from.deserialize_any(OneOrList)
+    from.deserialize_any(OneOrList(minimum))
 }
 
 /// Returns the gates `window`, `window-2` and so on. Each of them is open while any of the windows is.
@@ -134,10 +143,10 @@ fn describe(subject: &str, window: &Window, now: Timestamp) -> Option<Vec<String
 }
 
 impl Environment {
-    /// Returns the sentences about each of its windows.
+    /// Returns the sentences about each of its windows, unless a team has those from the stage.
     pub fn describe_windows(&self, now: Timestamp) -> Vec<String> {
-        let gates = self.policy.iter().flat_map(|policy| &policy.gates);
-        let subject = |gate: &Gate| format!("the gate {} of the stage {}", gate.name, self.name);
+        let gates = self.policy.iter().filter(|_| !self.inherits_windows).flat_map(|policy| &policy.gates);
+        let subject = |gate: &Gate| format!("the gate {} of the stage {}", gate.name, self.title());
         gates.filter_map(|gate| describe(&subject(gate), gate.window.as_ref()?, now)).flatten().collect()
     }
 }

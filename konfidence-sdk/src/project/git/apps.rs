@@ -8,9 +8,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::marks::apps::InGit;
 use konfidence_sdk_core::release::stages::recorded_namespace;
-use konfidence_sdk_git::project::internal::{AUTO_JOIN, Changes, Expansion, GIT_SETUP, flow_of, recorded};
+use konfidence_sdk_git::project::TEMPLATE;
+use konfidence_sdk_git::project::internal::{AUTO_JOIN, AppliedFile, Changes, Expansion, GIT_SETUP, flow_of, recorded};
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::{Landscape, Stage, VectorPromotionConfig, annotation};
+use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate, annotation};
 use kube::ResourceExt;
 use serde_json::Value;
 
@@ -63,7 +64,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             stage.target.flow.get_or_insert_default().require_running_pod = false;
         }
         let mut changes = expansion.changes(&live, &landscapes).map_err(PushesError::Refused)?;
-        if record.follows(expansion.apps) {
+        let key = Key::<VectorTemplate>::new(&self.name, TEMPLATE);
+        if record.auto_join
+            && AppliedFile::of(entry.store.get_live(&key).await?.as_deref(), &record)
+                .is_some_and(|it| it.follows(expansion.apps))
+        {
             changes.new.clear();
         }
         Ok(changes)
@@ -92,6 +97,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 pub(super) struct PlannedStage {
     landscape: String,
     key: Key<Stage>,
+    team: Option<String>,
     objects: [Value; 3],
     /// Whether it has nothing to observe, and so adopts nothing.
     pub(super) is_held: bool,
@@ -102,6 +108,7 @@ impl PlannedStage {
         let planned = expansion.stages.iter().map(|stage| Self {
             landscape: stage.environment.name.clone(),
             key: Key::new(&stage.environment.namespace, &stage.app),
+            team: stage.environment.team.clone(),
             objects: expansion.objects_of(stage),
             is_held: stage.unmatched().is_some(),
         });
@@ -125,11 +132,8 @@ impl Entry<'_> {
             .filter(|config| config.labels().contains_key(AUTO_JOIN))
             .map(|config| config.name_any())
             .collect();
-        let mut existing = BTreeSet::new();
-        for namespace in stages.iter().map(|stage| stage.key.namespace()).collect::<BTreeSet<_>>() {
-            let listed = self.store.list_live(&Query::<Stage>::within(namespace)).await?.items;
-            existing.extend(listed.iter().map(|stage| Key::of(&**stage)));
-        }
+        let wanted = stages.iter().map(|stage| (&stage.key, (&*stage.landscape, stage.team.as_deref()))).collect();
+        let existing = Box::pin(self.assign_teams(&wanted, host)).await?;
         let applying = stream::iter(stages).map(async |stage| {
             if joined.contains(&flow_of(stage.key.name(), &stage.landscape)) {
                 Box::pin(self.update_joined(stage)).await?;

@@ -6,6 +6,7 @@ mod plan;
 mod predecessor;
 mod push;
 mod setup;
+mod teams;
 mod teardown;
 
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use konfidence_types::git::GIT_TYPE;
 use konfidence_types::{Stage, VectorTemplate, condition};
 use kube::ResourceExt;
 
-pub use self::plan::{SetupPlan, SetupRequest};
+pub use self::plan::{SetupCheck, SetupPlan, SetupRequest};
 pub use self::setup::SetupHost;
 pub use self::teardown::{TeardownHost, TeardownPlan};
 use super::entry::Entry;

@@ -24,7 +24,7 @@ const MAX_FIELDS: usize = 128;
 pub struct AppStage<'a> {
     /// The app's name.
     pub app: String,
-    /// Its environment.
+    /// Its environment, with the rules of the app's team.
     pub environment: &'a Environment,
     /// Its place in git.
     pub target: GitTarget,
@@ -84,6 +84,9 @@ impl Apps {
         expansion.remarks.extend(super::omissions::of(&expansion, &trees));
         expansion.remarks.extend(super::omissions::of_read_only(&expansion, &trees));
         expansion.remarks.extend(super::omissions::of_floating_tags(&expansion));
+        let found = expansion.stages.iter().map(|stage| &stage.app).chain(&expansion.faulty);
+        let idle = self.idle_patterns(&found.map(String::as_str).collect::<Vec<_>>());
+        expansion.remarks.extend(idle);
         Ok(expansion)
     }
 
@@ -107,7 +110,10 @@ impl Apps {
         for (app, candidate) in candidates {
             if candidate.found.is_empty() && candidate.fault.is_none() {
                 unversioned.push(candidate.unmatched.map_or(app.clone(), |place| format!("{app} (it has {place})")));
-            } else if let Err(why) = expansion.add(&app, candidate, trees) {
+                continue;
+            }
+            let environments = self.team_of(&app)?.map_or(&self.environments, |team| &team.environments);
+            if let Err(why) = expansion.add(&app, candidate, environments, trees) {
                 expansion.remarks.push(format!("the app {app} is left out of the project: {why}"));
                 expansion.faulty.insert(app);
             }
@@ -240,8 +246,21 @@ impl<'a> Candidate<'a> {
     }
 }
 
-impl Expansion<'_> {
-    fn add(&mut self, app: &str, candidate: Candidate<'_>, trees: &[&Tree]) -> Result<(), String> {
+impl<'a> Expansion<'a> {
+    /// Returns the apps that are in no team, if the file has teams.
+    pub fn teamless(&self) -> BTreeSet<String> {
+        let stages = self.stages.iter().filter(|stage| !self.apps.teams.is_empty() && stage.environment.team.is_none());
+        stages.map(|stage| stage.app.clone()).collect()
+    }
+
+    /// Adds the Stages of an app, whose team has `environments`.
+    fn add(
+        &mut self,
+        app: &str,
+        candidate: Candidate<'_>,
+        environments: &'a [Environment],
+        trees: &[&Tree],
+    ) -> Result<(), String> {
         candidate.fault.map_or(Ok(()), Err)?;
         require_name("", app).map_err(|why| {
             format!("{why}; add the app to `except`, and give it a separate entry in `apps` with a valid `name`")
@@ -260,7 +279,7 @@ impl Expansion<'_> {
             unpaired.iter().map(|(name, why)| format!("the component {name} will not be promoted: {why}")).collect();
         let mut stages = Vec::new();
         for &index in &present {
-            let environment = &apps.environments[index];
+            let environment = &environments[index];
             let mut target = environment.target.clone();
             target.fields.extend(paired.iter().filter(|found| found.stage == index).map(|found| found.field.clone()));
             target.observe = entry.observed(app, &environment.name);

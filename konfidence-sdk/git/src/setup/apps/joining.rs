@@ -1,11 +1,11 @@
-//! Which new apps may join without a set-up. A commit must never change a Stage that exists, or get around a gate (V59, V60).
+//! Which new apps may join without a set-up. A commit must never change a Stage that exists, or get around a gate (V59, V60, V156).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_base::list;
 use konfidence_types::git::GitAccess;
 
-use super::{AppStage, Changes, Expansion, Recorded, SetupRecord};
+use super::{AppStage, Changes, Expansion, Recorded};
 use crate::access;
 use crate::load::source::named_by;
 
@@ -18,6 +18,8 @@ pub(crate) struct Circumstances<'a> {
     pub(crate) allowed: &'a [GitAccess],
     /// By app, two of its stages that have a workload in common.
     pub(crate) overlaps: &'a BTreeMap<String, String>,
+    /// The apps that the last set-up has seen in no team.
+    pub(crate) teamless: &'a BTreeSet<String>,
 }
 
 impl<'a> Expansion<'a> {
@@ -54,6 +56,15 @@ impl<'a> Expansion<'a> {
 
     fn obstacle(&self, stage: &AppStage<'_>, circumstances: &Circumstances<'_>) -> Option<String> {
         let target = &stage.target;
+        if !self.apps.teams.is_empty() && stage.environment.team.is_none() {
+            let mut names = self.apps.environments.iter().map(|other| format!("{}/{}", other.name, stage.app));
+            if !circumstances.teamless.contains(&stage.app) && !names.any(|it| circumstances.recorded.contains_key(&it))
+            {
+                return Some(format!(
+                    "the app is in no team; add it to a team's `apps` in konfidence.yaml if it has one, and {ASK_AN_ADMIN}"
+                ));
+            }
+        }
         if access::is_read_only(target) {
             return Some(format!(
                 "a comment marks the app's version for another update tool (Flux image automation or Renovate), so \
@@ -87,10 +98,10 @@ impl<'a> Expansion<'a> {
         circumstances.overlaps.get(&stage.app).cloned()
     }
 
-    /// Returns a sentence about the new apps whose files have a fault, if there are any.
-    pub(crate) fn newly_left_out(&self, recorded: &Recorded, record: &SetupRecord) -> Option<String> {
+    /// Returns a sentence about the new apps whose files have a fault, apart from the `known` ones.
+    pub(crate) fn newly_left_out(&self, recorded: &Recorded, known: &BTreeSet<String>) -> Option<String> {
         let has_joined = |app: &str| recorded.keys().any(|name| name.split('/').nth(1) == Some(app));
-        let apps: Vec<_> = self.faulty.difference(&record.left_out).filter(|app| !has_joined(app)).collect();
+        let apps: Vec<_> = self.faulty.difference(known).filter(|app| !has_joined(app)).collect();
         (!apps.is_empty()).then(|| {
             format!(
                 "these new apps were not added, because Konfidence cannot use their files: {}; \

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use konfidence_sdk_core::marks::apps::APP;
 use konfidence_sdk_core::release::stages::is_of_app;
 use konfidence_sdk_core::store::Key;
-use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GitField, GitTarget};
+use konfidence_types::{Stage, label};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -176,10 +176,14 @@ impl Expansion<'_> {
         let name = flow_of(app, &environment.name);
         let mut flow = flow(&self.apps.project.name, &name, (&environment.name, target), |_| app.clone());
         flow["metadata"]["annotations"][APP.name()] = "true".into();
+        let mut empty = json!({"spec": {}});
+        if let Some(team) = &environment.team {
+            empty["metadata"]["labels"][label::TEAM] = team.as_str().into();
+        }
         // The target comes first. It has all rules, so no vector passes between an old rule and its replacement (V48).
         [
             deployment_target(&environment.namespace, app, target),
-            object("Stage", &environment.namespace, app, json!({"spec": {}})),
+            object("Stage", &environment.namespace, app, empty),
             flow,
         ]
     }

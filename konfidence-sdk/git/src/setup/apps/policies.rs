@@ -1,20 +1,19 @@
-//! How the gates of the file differ from the project's policies, and which of those changes loosen a gate (V62).
+//! How the gates of the file differ from the project's policies, and which of those changes loosen a gate (V62, V157).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use konfidence_sdk_base::list;
-use konfidence_sdk_core::release::eligibility::DEFAULT_WAIT;
-use konfidence_sdk_core::release::recall::DEFAULT_WATCH;
-use konfidence_types::git::GitTarget;
-use konfidence_types::policy::{Check, Gate, Rollout, StagePolicy, StagePolicySpec};
-use konfidence_types::{Conditions, GoDuration};
+use konfidence_types::Conditions;
+use konfidence_types::policy::{StagePolicy, StagePolicySpec};
 use kube::ResourceExt;
 
-use super::{Expansion, Recorded};
+use super::flows::{loosened_flow, loosened_review, lost_source};
+use super::moves::{Move, team_in};
+use super::{Environment, Expansion, Recorded};
 use crate::access::is_read_only;
 use crate::load::source::named_by;
-use crate::settings::stages::rules_of;
+use crate::settings::teams::stage_title;
 use crate::setup::{Project, TEMPLATE};
 
 /// The label of the policies that the set-up writes. It changes no other policy.
@@ -35,9 +34,9 @@ pub struct PolicyChange {
 /// What a set-up does about the gates.
 #[derive(Default)]
 pub struct GateChanges {
-    /// The policies that change.
+    /// The policies that change. Those of teams come first, so that they exist before a stage's policy leaves them out.
     pub policies: Vec<PolicyChange>,
-    /// A sentence about each gate that is new or stricter.
+    /// A sentence about each gate that is new or stricter, and about the apps that change their team.
     pub tightened: Vec<String>,
     /// A sentence about each gate that is removed, or may let more through.
     pub loosened: Vec<String>,
@@ -50,128 +49,20 @@ pub fn policy_of(stage: &str) -> String {
     format!("setup-{stage}")
 }
 
-/// A gate, or a check with the time for which it runs.
-#[derive(PartialEq)]
-enum Rule<'a> {
-    Gate(&'a Gate),
-    Check(&'a Check, GoDuration),
-}
-
-fn duration_of(check: &Check, rollout: &Rollout) -> GoDuration {
-    let steps = rollout.steps.iter().filter(|step| step.checks.contains(&check.name));
-    let nanos = steps.filter_map(|step| step.duration).map(GoDuration::as_nanos).fold(0, u64::saturating_add);
-    GoDuration::from_nanos(nanos).unwrap_or_default()
-}
-
-impl<'a> Rule<'a> {
-    fn all(policy: Option<&'a StagePolicySpec>) -> Vec<Self> {
-        let mut rules: Vec<_> = policy.iter().flat_map(|policy| &policy.gates).map(Self::Gate).collect();
-        if let Some(rollout) = policy.and_then(|policy| policy.rollout.as_ref()) {
-            rules.extend(rollout.checks.iter().map(|check| Self::Check(check, duration_of(check, rollout))));
-        }
-        rules
-    }
-
-    fn title(&self) -> String {
-        match self {
-            Self::Gate(gate) => format!("the gate {}", gate.name),
-            Self::Check(check, _) => format!("the check {}", check.name),
-        }
-    }
-
-    fn details(&self) -> String {
-        match self {
-            Self::Gate(Gate { approvals: Some(approvals), .. }) => format!("{} required", approvals.required),
-            Self::Gate(Gate { window: Some(window), .. }) => {
-                format!(
-                    "a window of {} that opens on the schedule `{}` in the time zone {}",
-                    window.duration,
-                    window.schedule,
-                    window.time_zone.as_deref().unwrap_or("UTC")
-                )
-            }
-            Self::Gate(gate) => gate.served_in.first().map_or("a gate that someone added by hand".into(), |source| {
-                format!("a soak of {} in {}", source.duration.unwrap_or_default(), source.landscape)
-            }),
-            Self::Check(check, duration) => {
-                let json = serde_json::json!(check);
-                let settings = ["prometheus", "http", "reported"].iter().find_map(|kind| json.get(kind));
-                let settings =
-                    settings.map_or("a Job".into(), |settings| settings.to_string().replace("${stage}", "${app}"));
-                if duration.as_nanos() == 0 { settings } else { format!("{settings} for {duration}") }
-            }
-        }
-    }
-
-    /// Returns whether it certainly holds all that `old` does. Another query or schedule may not.
-    fn is_as_strict_as(&self, old: &Self) -> bool {
-        match (self, old) {
-            (Self::Check(new, new_duration), Self::Check(old, old_duration)) => {
-                new == old && new_duration >= old_duration
-            }
-            (Self::Gate(new), Self::Gate(old)) => {
-                let mut tightened = Gate::clone(old);
-                if let Some((old, new)) = tightened.approvals.as_mut().zip(new.approvals.as_ref()) {
-                    old.required = old.required.max(new.required);
-                }
-                if let Some((old, new)) = tightened.served_in.first_mut().zip(new.served_in.first()) {
-                    old.duration = old.duration.max(new.duration);
-                }
-                if let Some((old, new)) = tightened.window.as_mut().zip(new.window.as_ref()) {
-                    old.duration = old.duration.min(new.duration);
-                }
-                tightened == **new
-            }
-            _ => false,
-        }
+impl Environment {
+    fn policy_name(&self) -> String {
+        let of_stage = policy_of(&self.name);
+        self.team.as_ref().map(|team| format!("{of_stage}.{team}")).unwrap_or(of_stage)
     }
 }
 
-/// Returns a sentence about each way in which the flow to `stage` would wait for less, or would revert less.
-fn loosened_flow(stage: &str, old: &GitTarget, new: &GitTarget) -> Vec<String> {
-    let waits = |target: &GitTarget| {
-        let rules = rules_of(target);
-        [
-            ("an approval", rules.require_approval),
-            ("a merge by a person", target.pull_request && !target.auto_merge),
-            ("a pod to run the version in an earlier stage", rules.require_running_pod),
-        ]
-    };
-    let dropped = waits(old).into_iter().zip(waits(new)).filter(|((_, held), (_, holds))| *held && !holds);
-    let mut sentences: Vec<_> =
-        dropped.map(|((rule, _), _)| format!("promotions into the stage {stage} no longer wait for {rule}")).collect();
-    let (old, new) = (rules_of(old), rules_of(new));
-    // The change of a soak into another one is a change of its policy.
-    let is_shortened = new.soak.filter(|soak| old.soak.is_none() && soak.as_signed_duration() < DEFAULT_WAIT);
-    sentences.extend(is_shortened.filter(|_| old.source.is_some()).map(|soak| {
-        format!("promotions into the stage {stage} wait for {soak} in the source stage instead of two minutes")
-    }));
-    let [before, after] = [old.watch, new.watch].map(|watch| watch.unwrap_or(DEFAULT_WATCH));
-    sentences.extend(
-        (after < before).then(|| format!("the stage {stage} watches its releases for {after} instead of {before}")),
-    );
-    let stops_holding = old.holds_others != Some(false) && new.holds_others == Some(false);
-    sentences.extend(stops_holding.then(|| no_longer_holds(stage)));
-    sentences
-}
-
-fn no_longer_holds(stage: &str) -> String {
-    format!("a failure in the stage {stage} no longer holds the version in all other stages")
-}
-
-/// Returns a sentence if a stage no longer follows its `old` source, directly or through the `earlier` stages.
-fn lost_source<'a>(stage: &str, old: &GitTarget, mut earlier: impl Iterator<Item = &'a str>) -> Option<String> {
-    let source = named_by(old).filter(|source| earlier.all(|earlier| earlier != *source))?;
-    Some(format!("promotions into the stage {stage} no longer wait until the version has run in {source}"))
-}
-
-/// Refuses a stage's `policy` if a person has written one with its name.
+/// Refuses a stage's `policy` if a person has written one with its `name`.
 fn require_free_name(
+    name: &str,
     stage: &str,
     policy: Option<&StagePolicySpec>,
     written: &[&Arc<StagePolicy>],
 ) -> Result<(), String> {
-    let name = policy_of(stage);
     if policy.is_some() && written.iter().any(|policy| policy.name_any() == name) {
         return Err(format!(
             "`konfidence setup` stores the gates of the stage {stage} in a StagePolicy named {name}, but you \
@@ -192,13 +83,13 @@ impl Project {
         let source_of = |name: &&str| named_by(&self.stages.iter().find(|stage| stage.name == *name)?.target);
         let mut changes = GateChanges::default();
         for stage in &self.stages {
-            require_free_name(&stage.name, stage.policy.as_ref(), &written)?;
+            let name = policy_of(&stage.name);
+            require_free_name(&name, &stage.name, stage.policy.as_ref(), &written)?;
             if let Some(stored) = recorded.get(&format!("{}/{TEMPLATE}", stage.name)) {
                 let earlier = std::iter::successors(named_by(&stage.target), source_of);
                 changes.loosened.extend(lost_source(&stage.name, stored, earlier));
                 changes.loosened.extend(loosened_flow(&stage.name, stored, &stage.target));
             }
-            let name = policy_of(&stage.name);
             let before = own.iter().find(|policy| policy.name_any() == name);
             changes.add(name, before.map(|policy| &policy.spec), stage.policy.as_ref());
         }
@@ -208,68 +99,26 @@ impl Project {
 
 impl GateChanges {
     fn add(&mut self, name: String, before: Option<&StagePolicySpec>, after: Option<&StagePolicySpec>) {
-        let Some(mut meanwhile) = after.or(before).cloned() else { return };
-        if before == after {
-            return;
-        }
-        let stage = meanwhile.target.landscape.clone();
-        let mut new_rules = Rule::all(after);
-        // The windows of a stage are alternatives. So a further one loosens them, and one fewer tightens them.
-        let is_window = |rule: &Rule<'_>| matches!(rule, Rule::Gate(Gate { window: Some(_), .. }));
-        let keeps_windows = [before, after].into_iter().all(|policy| Rule::all(policy).iter().any(is_window));
-        for old in Rule::all(before) {
-            let title = old.title();
-            let new = new_rules.iter().position(|new| new.title() == title).map(|position| new_rules.remove(position));
-            let sentence = match &new {
-                Some(new) if *new == old => continue,
-                Some(new) => {
-                    format!("in the stage {stage}, {title} changes from {} to {}", old.details(), new.details())
-                }
-                None => format!("{title} is removed from the stage {stage} ({})", old.details()),
-            };
-            if new.map_or(keeps_windows && is_window(&old), |new| new.is_as_strict_as(&old)) {
-                self.tightened.push(sentence);
-                continue;
-            }
-            self.loosened.push(sentence);
-            if let Rule::Gate(gate) = old {
-                meanwhile.gates.retain(|new| new.name != gate.name);
-                meanwhile.gates.push(gate.clone());
-            } else {
-                meanwhile.rollout = before.and_then(|before| before.rollout.clone());
-            }
-        }
-        for new in new_rules {
-            let sentence = format!("{} is added to the stage {stage}: {}", new.title(), new.details());
-            if keeps_windows && is_window(&new) {
-                meanwhile.gates.retain(|gate| Rule::Gate(gate) != new);
-                self.loosened.push(sentence);
-            } else {
-                self.tightened.push(sentence);
-            }
-        }
+        let Some(policy) = after.or(before).filter(|_| before != after) else { return };
+        let stage = stage_title(&policy.target.landscape, policy.target.team.as_deref());
+        let meanwhile = self.compare(&stage, before, after);
         self.policies.push(PolicyChange { name, before: before.cloned(), meanwhile, after: after.cloned() });
     }
-}
 
-/// Says how a stage would ask for fewer approvals of configuration than it has (V73).
-fn loosened_review(stage: &str, old: &GitTarget, new: &GitTarget) -> Option<String> {
-    if !rules_of(old).approve_configuration {
-        return None;
+    /// Does the same without a sentence, for a team that comes or goes. The moves of its apps say what changes.
+    fn add_silently(&mut self, name: String, before: Option<&StagePolicySpec>, after: Option<&StagePolicySpec>) {
+        let mut silent = Self::default();
+        silent.add(name, before, after);
+        self.policies.extend(silent.policies);
     }
-    if !rules_of(new).approve_configuration {
-        return Some(format!(
-            "the stage {stage} no longer requires an approval for configuration changes (`approveConfiguration`)"
-        ));
+
+    /// Orders the writes, and keeps each team that has a Stage or a policy out of the stages' policies until the labels have changed.
+    fn prepare_moves(&mut self, teams: &BTreeSet<&str>) {
+        self.policies.sort_by_key(|change| change.meanwhile.target.team.is_none());
+        for change in self.policies.iter_mut().filter(|change| change.meanwhile.target.team.is_none()) {
+            change.meanwhile.target.except_teams = teams.iter().map(|team| (*team).to_owned()).collect();
+        }
     }
-    let known = &old.app.as_ref()?.stage_specific;
-    let added: Vec<_> = new.app.as_ref()?.stage_specific.iter().filter(|key| !known.contains(key)).collect();
-    (!added.is_empty()).then(|| {
-        format!(
-            "the stage {stage} no longer requires an approval for changes to {}, which `stageSpecific` now lists",
-            list(&added, ", ")
-        )
-    })
 }
 
 impl Expansion<'_> {
@@ -284,41 +133,56 @@ impl Expansion<'_> {
         prunes: bool,
     ) -> Result<GateChanges, String> {
         let in_force = live.iter().filter(|policy| !policy.spec.lifted);
-        let (mut own, written): (Vec<_>, Vec<_>) = in_force.partition(|policy| policy.labels().contains_key(FROM_FILE));
+        let (own, written): (Vec<_>, Vec<_>) = in_force.partition(|policy| policy.labels().contains_key(FROM_FILE));
         let mut changes = GateChanges { loosened: self.loosened_flows(recorded), ..GateChanges::default() };
-        for stage in &self.apps.environments {
-            let name = policy_of(&stage.name);
-            require_free_name(&stage.name, stage.policy.as_ref(), &written)?;
-            let rival = written
-                .iter()
-                .find(|policy| policy.spec.target.landscape == stage.name && policy.spec.rollout.is_some());
-            if let (Some(rival), [_, ..]) = (rival, stage.checks()) {
-                return Err(format!(
-                    "the StagePolicy {} already defines a `rollout` for the stage {}, and only one policy may \
-                     define a stage's checks; keep the checks either in that policy or in konfidence.yaml",
-                    rival.name_any(),
-                    stage.name
-                ));
+        let moves = self.moves(recorded);
+        let kept = self.kept_teams(recorded, prunes);
+        let mut others: BTreeMap<_, _> = own.iter().map(|policy| (policy.name_any(), *policy)).collect();
+        for stage in self.apps.all_environments() {
+            let name = stage.policy_name();
+            require_free_name(&name, &stage.title(), stage.policy.as_ref(), &written)?;
+            self.require_own_checks(stage, &written)?;
+            let mut after = stage.policy.clone();
+            if let Some(after) = after.as_mut().filter(|_| stage.team.is_none()) {
+                let former = kept.iter().filter(|(landscape, _)| *landscape == stage.name);
+                after.target.except_teams.extend(former.map(|(_, team)| (*team).to_owned()));
+                after.target.except_teams.sort();
             }
-            let before = own.iter().position(|policy| policy.name_any() == name).map(|position| own.remove(position));
+            let before = others.remove(&name);
             let ready = before
-                .filter(|policy| Some(&policy.spec) == stage.policy.as_ref())
+                .filter(|policy| Some(&policy.spec) == after.as_ref())
                 .and_then(|policy| policy.condition("Ready"));
             if let Some(invalid) = ready.filter(|ready| ready.reason == "InvalidPolicy") {
                 changes.warnings.push(format!(
                     "nothing is promoted into the stage {} until its invalid StagePolicy is fixed: {}",
-                    stage.name, invalid.message
+                    stage.title(),
+                    invalid.message
                 ));
             }
-            changes.add(name, before.map(|policy| &policy.spec), stage.policy.as_ref());
-        }
-        // The Stages of a stage that has left the file keep their gates until they are removed.
-        if prunes {
-            for policy in own.drain(..) {
-                changes.add(policy.name_any(), Some(&policy.spec), None);
+            let arrives = |it: &Move<'_>| std::ptr::eq(it.to.environment, stage);
+            if stage.team.is_some() && before.is_none() && moves.iter().any(arrives) {
+                changes.add_silently(name, None, after.as_ref());
+            } else {
+                changes.add(name, before.map(|policy| &policy.spec), after.as_ref());
             }
         }
-        changes.warnings.extend(own.iter().chain(&written).filter_map(|policy| self.missing_target(policy)));
+        for (name, policy) in others {
+            let target = &policy.spec.target;
+            let has_stage = self.apps.environments.iter().any(|stage| stage.name == target.landscape);
+            match target.team.as_deref().filter(|_| has_stage) {
+                Some(team) if kept.contains(&(target.landscape.as_str(), team)) => {}
+                Some(_) => changes.add_silently(name, Some(&policy.spec), None),
+                None if prunes => changes.add(name, Some(&policy.spec), None),
+                // The Stages of a stage that has left the file keep their gates until they are removed.
+                None => changes.warnings.extend(self.missing_target(policy)),
+            }
+        }
+        let mut teams: BTreeSet<_> = self.apps.teams.iter().map(|team| team.name.as_str()).collect();
+        teams.extend(recorded.values().filter_map(team_in));
+        teams.extend(own.iter().filter_map(|policy| policy.spec.target.team.as_deref()));
+        changes.prepare_moves(&teams);
+        changes.add_moves(&moves, &own, &written);
+        changes.warnings.extend(written.iter().filter_map(|policy| self.missing_target(policy)));
         changes.warnings.extend(written.iter().filter_map(|policy| self.waits_for_later_stage(policy)));
         for stage in &self.stages {
             if is_read_only(&stage.target) && recorded.get(&stage.to_string()).and_then(named_by).is_some() {
@@ -346,29 +210,50 @@ impl Expansion<'_> {
         Ok(changes)
     }
 
-    /// Returns a sentence about each stage that no longer waits for a person, or for its present source.
-    fn loosened_flows(&self, recorded: &Recorded) -> Vec<String> {
-        let mut sentences = BTreeSet::new();
-        for stages in self.stages.chunk_by(|one, other| one.app == other.app) {
-            let source_of =
-                |name: &&str| named_by(&stages.iter().find(|stage| stage.environment.name == *name)?.target);
-            for stage in stages.iter().filter(|stage| !is_read_only(&stage.target)) {
-                let Some(stored) = recorded.get(&stage.to_string()) else { continue };
-                let name = &stage.environment.name;
-                if named_by(stored).is_some() {
-                    sentences.extend(lost_source(
-                        name,
-                        stored,
-                        std::iter::successors(named_by(&stage.target), source_of),
-                    ));
-                    sentences.extend(loosened_flow(name, stored, &stage.target));
-                } else if rules_of(stored).holds_others != Some(false) && rules_of(&stage.target).holds_others.is_some()
-                {
-                    sentences.insert(no_longer_holds(name));
-                }
-            }
+    /// Returns the policies and the targets that the set-up of these files would leave.
+    pub fn as_stored(&self) -> (Vec<Arc<StagePolicy>>, Recorded) {
+        let policies = self.apps.all_environments().filter_map(|stage| {
+            let mut policy = StagePolicy::new(&stage.policy_name(), stage.policy.clone()?);
+            policy.labels_mut().insert(FROM_FILE.into(), "true".into());
+            Some(Arc::new(policy))
+        });
+        (policies.collect(), self.stages.iter().map(|stage| (stage.to_string(), stage.target.clone())).collect())
+    }
+
+    /// Returns the stage and the team of each Stage that stays although the files give neither it nor its team.
+    fn kept_teams<'r>(&self, recorded: &'r Recorded, prunes: bool) -> BTreeSet<(&'r str, &'r str)> {
+        let wanted: BTreeSet<_> = self.stages.iter().map(ToString::to_string).collect();
+        let kept = recorded.iter().filter(|(name, _)| !wanted.contains(*name)).filter_map(|(name, target)| {
+            let ((stage, app), team) = name.split_once('/').zip(team_in(target))?;
+            (!self.has_team(team) && (!prunes || self.faulty.contains(app))).then_some((stage, team))
+        });
+        kept.collect()
+    }
+
+    fn has_team(&self, name: &str) -> bool {
+        self.apps.teams.iter().any(|team| team.name == name)
+    }
+
+    /// Refuses the checks of `stage` if a policy that a person has `written` has a `rollout` for the same Stages.
+    fn require_own_checks(&self, stage: &Environment, written: &[&Arc<StagePolicy>]) -> Result<(), String> {
+        let team = stage.team.as_deref();
+        let is_member = |app: &String| self.apps.team_of(app).is_ok_and(|own| own.map(|it| it.name.as_str()) == team);
+        let rival = written.iter().find(|policy| {
+            let target = &policy.spec.target;
+            policy.spec.rollout.is_some()
+                && target.landscape == stage.name
+                && target.includes_team(team)
+                && (target.stages.is_empty() || target.stages.iter().any(is_member))
+        });
+        match (rival, stage.checks()) {
+            (Some(rival), [_, ..]) => Err(format!(
+                "the StagePolicy {} already defines a `rollout` for the stage {}, and only one policy may \
+                 define a stage's checks; keep the checks either in that policy or in konfidence.yaml",
+                rival.name_any(),
+                stage.title()
+            )),
+            _ => Ok(()),
         }
-        sentences.into_iter().collect()
     }
 
     /// Returns a sentence if a `servedIn` of `policy` names a stage that gets its versions through the policy's own (V130).
@@ -386,7 +271,7 @@ impl Expansion<'_> {
         ))
     }
 
-    /// Returns a sentence if `policy` names a stage or an app that the files do not have.
+    /// Returns a sentence if `policy` names a stage, an app or a team that the files do not have.
     fn missing_target(&self, policy: &StagePolicy) -> Option<String> {
         let target = &policy.spec.target;
         let sources = policy.spec.gates.iter().flat_map(|gate| &gate.served_in).map(|source| &source.landscape);
@@ -407,6 +292,7 @@ impl Expansion<'_> {
                     .map(|app| format!("the app {app} in {}", target.landscape)),
             );
         }
+        missing.extend(target.team.iter().filter(|team| !self.has_team(team)).map(|team| format!("the team {team}")));
         let name = policy.name_any();
         (!missing.is_empty()).then(|| {
             format!(

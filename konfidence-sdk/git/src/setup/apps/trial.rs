@@ -75,6 +75,9 @@ impl Apps {
             "the trial shortens two default times: a version goes on as soon as it runs, instead of after two minutes, \
              and a release is watched for {TRIAL_WATCH} instead of ten minutes"
         )];
+        if !self.teams.is_empty() {
+            notes.push("the trial leaves out `teams`, so all apps follow the rules of their stages".into());
+        }
         for stage in &self.environments {
             let name = &stage.name;
             let gates = stage.policy.as_ref().map_or(&[][..], |policy| &policy.gates);

@@ -73,16 +73,16 @@ impl Entry<'_> {
         self.tighten_policies(&writes.gates, host).await?;
         let mut lines = plan.close_confirmed().await;
         for stage in &writes.removed {
-            lines.extend(self.remove_with_pull_request(stage, &*plan.git, Some(&writes.secret)).await?);
+            lines.extend(self.remove_with_pull_request(stage, &*plan.git, writes.secret.as_ref()).await?);
         }
         self.apply_stages(&writes.stages, host).await?;
         for stage in &writes.stopped {
-            lines.extend(self.close_pull_request(stage, &*plan.git, Some(&writes.secret)).await?);
+            lines.extend(self.close_pull_request(stage, &*plan.git, writes.secret.as_ref()).await?);
         }
 
         lines.extend(self.finish_policies(&writes.gates, host).await?);
-        if let Some(namespace) = &writes.auto_join {
-            host.apply(namespace).await?;
+        host.apply(&writes.last).await?;
+        if writes.awaits_new_apps {
             lines.extend(self.wait_for_new_apps(host).await?);
         }
         let held = writes.stages.iter().filter(|stage| stage.is_held).count();
