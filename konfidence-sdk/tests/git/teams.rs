@@ -126,6 +126,14 @@ fn v153_a_key_of_a_team_replaces_that_of_the_stage() {
 }
 
 #[test]
+fn v153_the_host_is_asked_about_each_way_of_writing_once() {
+    let teams = [team("a", "cart", "pullRequest: true"), team("b", "web", "pullRequest: true"), team("c", "pay", "")];
+    let apps = Apps::parse(&file("", &teams.concat())).unwrap().unwrap();
+    let ways: Vec<_> = apps.ways_of_writing().into_iter().map(|(stage, target)| (stage, target.pull_request)).collect();
+    assert_eq!(ways, [("dev", false), ("prod", false), ("prod", true)]);
+}
+
+#[test]
 fn v154_approvers_become_a_gate_of_each_stage() {
     let votes = |required: i32| json!({"required": required, "groups": ["leads"], "exclusive": true});
     let of_people = json!({"required": 1, "groups": ["leads"], "exclusive": true, "exceptAutomatic": true});

@@ -21,7 +21,7 @@ use crate::git;
 pub(super) async fn findings(file: &Path, arguments: &ClusterArgs) -> Result<Option<Vec<Finding>>, Failure> {
     if let Some(apps) = git::apps::in_file(file)? {
         let cluster = git::apps::connect(arguments, &apps).await?;
-        let stages: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
+        let stages = apps.ways_of_writing();
         let namespaces = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
         let mut of_files = git::apps::examine(&cluster, &apps).await?;
         of_files.extend(in_namespaces(&cluster, &apps.project, &stages, namespaces).await?.into_iter().map(Err));

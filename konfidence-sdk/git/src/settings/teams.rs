@@ -1,9 +1,10 @@
 //! The `teams` of `konfidence.yaml`: their apps, their approvers, and the keys that replace those of a stage (V153, V154).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_base::document::{Mistake, read_names};
 use konfidence_types::GoDuration;
+use konfidence_types::git::GitTarget;
 use schemars::JsonSchema;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -181,6 +182,13 @@ impl Apps {
     /// Returns the stages with their own rules, and then each team's.
     pub fn all_environments(&self) -> impl Iterator<Item = &Environment> {
         self.environments.iter().chain(self.teams.iter().flat_map(|team| &team.environments))
+    }
+
+    /// Returns the name and the target of each stage, and then of each further way in which a team writes to one.
+    pub fn ways_of_writing(&self) -> Vec<(&str, &GitTarget)> {
+        let mut known = BTreeSet::new();
+        let all = self.all_environments().map(|stage| (stage.name.as_str(), &stage.target));
+        all.filter(|(name, target)| known.insert((*name, target.pull_request, target.auto_merge))).collect()
     }
 
     /// Returns a sentence about each pattern of a team that fits none of `apps`.

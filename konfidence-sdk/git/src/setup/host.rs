@@ -124,7 +124,11 @@ impl HostSetup<'_> {
     }
 
     fn names(&self, is_meant: impl Fn(&GitTarget) -> bool) -> Option<String> {
-        let names: Vec<_> = self.stages.iter().filter(|(_, target)| is_meant(target)).map(|(name, _)| name).collect();
+        let mut names = Vec::new();
+        // A stage is listed once for each way in which its teams write to it.
+        for (name, _) in self.stages.iter().filter(|(_, target)| is_meant(target)) {
+            names.extend((!names.contains(&name)).then_some(name));
+        }
         (!names.is_empty()).then(|| first_of(&names, 6, ", "))
     }
 

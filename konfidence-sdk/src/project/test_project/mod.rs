@@ -88,7 +88,7 @@ impl TestProject {
     /// object that applies it, or if the path of a file seems to have a misspelt stage or app.
     pub async fn new(file: &str, files: &[(&str, &str)]) -> Result<Self, ProjectError> {
         let apps = parse(file)?;
-        let has_checks = apps.environments.iter().any(|stage| !stage.checks().is_empty());
+        let has_checks = apps.all_environments().any(|stage| !stage.checks().is_empty());
         let clock = ManualClock::new(START);
         let store = MemoryStore::with_clock(clock.clone());
         let mut test = Self::installed(&apps.project.name, &apps.project.installation.0, store, clock);

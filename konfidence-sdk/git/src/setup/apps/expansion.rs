@@ -45,6 +45,7 @@ pub struct Expansion<'a> {
     pub(super) faulty: BTreeSet<String>,
     /// The apps whose component of the same name cannot be promoted, although another one can.
     pub(super) without_own_version: Vec<String>,
+    teamless: BTreeSet<String>,
 }
 
 /// What the files have under one name.
@@ -94,8 +95,8 @@ impl Apps {
     pub(super) fn find_in(&self, trees: &[&Tree]) -> Result<Expansion<'_>, String> {
         self.require_few(trees.iter().flat_map(|tree| tree.files.keys()).collect::<BTreeSet<_>>().into_iter())?;
         let mut candidates = BTreeMap::new();
-        let (stages, remarks, faulty, without_own_version) = Default::default();
-        let mut expansion = Expansion { apps: self, stages, remarks, faulty, without_own_version };
+        let (stages, remarks, faulty, without_own_version, teamless) = Default::default();
+        let mut expansion = Expansion { apps: self, stages, remarks, faulty, without_own_version, teamless };
         for entry in &self.entries {
             let mut idle = Vec::new();
             for field in &entry.fields {
@@ -247,10 +248,9 @@ impl<'a> Candidate<'a> {
 }
 
 impl<'a> Expansion<'a> {
-    /// Returns the apps that are in no team, if the file has teams.
+    /// Returns the apps that are in no team, if the file has teams. An app stays among them if a set-up drops its `stages`.
     pub fn teamless(&self) -> BTreeSet<String> {
-        let stages = self.stages.iter().filter(|stage| !self.apps.teams.is_empty() && stage.environment.team.is_none());
-        stages.map(|stage| stage.app.clone()).collect()
+        self.teamless.clone()
     }
 
     /// Adds the Stages of an app, whose team has `environments`.
@@ -326,6 +326,7 @@ impl<'a> Expansion<'a> {
         }
         self.remarks.extend(remarks.into_iter().map(|remark| format!("{app}: {remark}")));
         self.without_own_version.extend(unpaired.iter().any(|(name, _)| name == app).then(|| app.into()));
+        self.teamless.extend((!apps.teams.is_empty() && environments[0].team.is_none()).then(|| app.into()));
         self.stages.extend(stages);
         Ok(())
     }
