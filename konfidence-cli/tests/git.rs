@@ -226,6 +226,41 @@ fn init_lists_a_pattern_whose_trial_honours_the_gates() {
     }
 }
 
+const CHECK: &str = r#"
+git config --global user.name shop; git config --global user.email shop@example.com
+git init -q -b main team; cd team; mkdir dev prod ci
+ends() { local code=0; "${@:3}" &>~/printed || code=$?; sed -z 's/\n  */ /g' ~/printed | grep -e "$2"; ((code == $1)); }
+echo 'tag: v1' | tee {dev,prod}/{cart,web}.yaml; git add .; git commit -qm begin
+cat >ci/konfidence.yaml <<END
+project: shop
+git: {url: 'https://git.example/shop'}
+stages: {dev: {}, prod: {approvals: 2}}
+apps: [{fields: [{file: '{stage}/{app}.yaml', path: tag}]}]
+END
+cd ci; git add .; git commit -qm file
+ends 0 '^web  *v1  *v1' konfidence setup --check
+ends 0 'changes no Stage or gate since HEAD' konfidence setup --check --base HEAD
+ends 0 'everything counts as new' konfidence setup --check --base HEAD~
+ends 1 'no revision origin/main.*fetch-depth' konfidence setup --check --base origin/main
+sed -i 's/approvals: 2/approvals: 1/' konfidence.yaml
+ends 0 '^loosens: .*from 2 required to 1' konfidence setup --check --base HEAD
+ends 0 '"loosened": \[ "' konfidence setup --check --base HEAD -o json
+ln -sf cart.yaml ../prod/web.yaml; git commit -qam link
+ends 1 'prod/web.yaml is a symbolic link' konfidence setup --check
+printf 'tag: \xff' >~/web.yaml; mv ~/web.yaml ../prod; git commit -qam bytes
+ends 1 'prod/web.yaml; it must be UTF-8' konfidence setup --check
+echo '{project: shop, registry: r.example, chart: app}' >konfidence.yaml
+ends 2 'is for promotion through git' konfidence setup --check
+sed -n '/^name: konfidence/,/^```/ {/^```/q; p}' "$PAGE" >~/workflow.yml; actionlint ~/workflow.yml"#;
+
+/// V160, V161
+#[test]
+fn a_pull_requests_job_checks_the_file_without_a_cluster() {
+    if tools::has(&["git", "actionlint"], "the check of konfidence.yaml") {
+        run_script(&format!("PAGE='{}/../docs/git/ci.md'{CHECK}", env!("CARGO_MANIFEST_DIR")));
+    }
+}
+
 /// Runs a script of `tests/hosts`.
 #[allow(clippy::expect_used, reason = "clippy knows tests by their attribute only")]
 fn run_with_gitea(name: &str, kubeconfig: Option<&Path>) {
@@ -249,4 +284,11 @@ fn a_protected_branch_on_gitea_takes_releases_and_holds_people() {
 fn an_operator_gives_roles_is_alerted_and_recovers() {
     let server = Server::start_with(Disk::Unsynced, &[]).expect("an API server");
     run_with_gitea("operator.sh", Some(&server.kubeconfig(Role::Admin)));
+}
+
+/// V163, V165
+#[test]
+fn three_teams_share_a_project_and_ci_applies_its_file() {
+    let server = Server::start_with(Disk::Unsynced, &[]).expect("an API server");
+    run_with_gitea("teams.sh", Some(&server.kubeconfig(Role::Admin)));
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::{Args, ValueHint};
 use k8s_openapi::api::core::v1::{Namespace, Secret};
@@ -27,6 +28,8 @@ use crate::application::{ConfigFile, render};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, data, quote, say};
+use crate::git::checkout::Checkout;
+use crate::git::local::LocalGit;
 use crate::vector::RegistryArgs;
 use crate::{git, manifest, name};
 
@@ -36,7 +39,8 @@ use crate::{git, manifest, name};
 ///
 /// For promotion through git, it reads konfidence.yaml and creates the project's namespaces, Stages, gates and RBAC
 /// permissions. It takes the token for the git repository from `$KONFIDENCE_GIT_TOKEN`, and commits nothing. Run it
-/// again whenever konfidence.yaml changes.
+/// again whenever konfidence.yaml changes. With `apps`, the project's role admin is enough for that, without a git
+/// token, unless the change needs a new namespace or grant.
 ///
 /// For a pushed application, it shows the permissions that setup.yaml grants, and applies that file. It copies your
 /// registry credentials from Docker's config into each stage for Flux, unless the stage already has credentials that
@@ -59,6 +63,15 @@ pub(crate) struct Setup {
     /// Run the checks and show the plan, but change nothing
     #[arg(long)]
     dry_run: bool,
+
+    /// For promotion through git: only check konfidence.yaml against the checkout's last commit. This needs no cluster
+    /// and no credentials
+    #[arg(long, conflicts_with_all = ["yes", "dry_run", "prune", "allow_loosening", "close_pull_requests"])]
+    check: bool,
+
+    /// With --check: print what changes since this git revision, and mark each loosening
+    #[arg(long, value_name = "REV", requires = "check", value_parser = name::text)]
+    base: Option<String>,
 
     /// For a pushed application: do not create the Secret registry-login with the registry credentials in each stage.
     /// You then have to create it yourself, because Flux needs that Secret even for a registry without authentication
@@ -125,13 +138,17 @@ fn namespace_or_all(text: &str) -> Result<String, String> {
 impl Setup {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        if let Some(apps) = git::apps::in_file(&self.file.with_file_name(FILE))? {
-            if !self.file.ends_with(FILE) && !self.file.ends_with(SETUP_FILE) {
-                return Err(Failure::Usage(format!(
-                    "a project in git is set up from {FILE}, and not from {}",
-                    self.file.display()
-                )));
-            }
+        let apps = git::apps::in_file(&self.file.with_file_name(FILE))?;
+        if (apps.is_some() || self.check) && !self.file.ends_with(FILE) && !self.file.ends_with(SETUP_FILE) {
+            return Err(Failure::Usage(format!(
+                "a project in git is set up from {FILE}, and not from {}",
+                self.file.display()
+            )));
+        }
+        if self.check {
+            return Box::pin(git::check::run(&self.file.with_file_name(FILE), self.base.as_deref(), self.output)).await;
+        }
+        if let Some(apps) = apps {
             return Box::pin(self.run_for_apps(&apps)).await;
         }
         if let Some(project) = git::project_in(&self.file.with_file_name(FILE))? {
@@ -202,26 +219,34 @@ impl Setup {
 
     async fn run_for_apps(&self, apps: &Apps) -> Result<(), Failure> {
         let cluster = git::apps::connect(&self.cluster, apps).await?;
-        git::setup::require_installed(&cluster, &apps.project).await?;
+        let is_installed = git::setup::prove_installed(&cluster, &apps.project).await?;
         let simulated = git::apps::simulated::with_applications(&cluster, apps).await?;
         if let Some(apps) = simulated.as_ref().filter(|_| !self.dry_run) {
             git::apps::simulated::create_applications(&cluster, apps).await?;
         }
-        let plan =
-            git::setup::plan(&cluster, &self.request(&cluster, &simulated.as_ref().unwrap_or(apps).text)?).await?;
+        let mut request = self.request(&cluster, &simulated.as_ref().unwrap_or(apps).text)?;
+        if let Ok((checkout, path)) = Checkout::of_file(&self.file.with_file_name(FILE)) {
+            request.checkout = Some(Arc::new(LocalGit::new(&checkout)));
+            request.path = Some(path);
+        }
+        // The file in git lacks the simulated Applications, so it would always differ.
+        if simulated.is_some_and(|simulated| !simulated.is_same_as(apps)) {
+            request.path = None;
+        }
+        let plan = git::setup::plan(&cluster, &request).await?;
         let namespaces = apps.environments.iter().map(|stage| stage.namespace.clone()).collect();
         let roles = Roles::read(&cluster, &apps.project.name, &apps.project.installation.1, namespaces).await;
-        self.confirm(&cluster, plan, &roles).await
+        self.confirm(&cluster, plan, &roles, is_installed).await
     }
 
     async fn run_for_components(&self, file: &Project) -> Result<(), Failure> {
         let cluster = ClusterArgs { namespace: Some(file.name.clone()), ..self.cluster.clone() }.connect().await?;
-        git::setup::require_installed(&cluster, file).await?;
+        let is_installed = git::setup::prove_installed(&cluster, file).await?;
         let namespaces = file.stages.iter().map(|stage| file.namespace_of(stage)).collect();
         let roles = Roles::read(&cluster, &file.name, &file.installation.1, namespaces).await;
         let request = self.request(&cluster, &manifest::read_text(&self.file.with_file_name(FILE))?)?;
         let plan = cluster.in_project(async |project| project.plan_setup_of_components(&request).await).await?;
-        self.confirm(&cluster, plan, &roles).await
+        self.confirm(&cluster, plan, &roles, is_installed).await
     }
 
     fn request(&self, cluster: &Cluster, file: &str) -> Result<SetupRequest, Failure> {
@@ -236,7 +261,20 @@ impl Setup {
     }
 
     /// Shows the `plan` of a project in git, and asks before applying it. `--yes` answers only the first question.
-    async fn confirm(&self, cluster: &Cluster, mut plan: SetupPlan, roles: &Roles) -> Result<(), Failure> {
+    async fn confirm(
+        &self,
+        cluster: &Cluster,
+        mut plan: SetupPlan,
+        roles: &Roles,
+        is_installed: bool,
+    ) -> Result<(), Failure> {
+        if !is_installed && !plan.is_limited() {
+            return Err(Failure::Refused(
+                "this user may not list ClusterRoleBindings, so `installation` in konfidence.yaml cannot be checked: run \
+                 this as an admin of the cluster; nothing was changed"
+                    .into(),
+            ));
+        }
         let summary = git::setup::lines(&plan);
         summary.iter().try_for_each(|line| self.report(line))?;
         if !self.dry_run {
@@ -260,7 +298,8 @@ impl Setup {
             lines.iter().try_for_each(|line| self.report(line))?;
         }
         roles.gaps.iter().try_for_each(|gap| self.report(&format!("warning: {gap}")))?;
-        for line in roles.lines() {
+        // The user of a limited plan has a role, and may not read the bindings.
+        for line in roles.lines().into_iter().filter(|_| !plan.is_limited()) {
             // A wrapped line would no longer be YAML.
             if self.output.is_none() { data(line)? } else { quote(line) }
         }

@@ -11,7 +11,7 @@ use crate::format::complain;
 pub(crate) use crate::input::git::git;
 
 /// Maximum size of a file with a field, in bytes.
-const MAX_FILE: u64 = 4 << 20;
+pub(super) const MAX_FILE: u64 = 4 << 20;
 
 /// Maximum number of commits that `init` examines.
 const MAX_COMMITS: usize = 1000;
@@ -30,7 +30,19 @@ pub(crate) struct Checkout {
 
 impl Checkout {
     pub(crate) fn here() -> Result<Self, Failure> {
-        let root = git(Path::new("."), &["rev-parse", "--show-toplevel"]);
+        Self::around(Path::new("."))
+    }
+
+    /// Returns the checkout that has `file`, and the path of that file from its root.
+    pub(crate) fn of_file(file: &Path) -> Result<(Self, String), Failure> {
+        let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let checkout = Self::around(folder)?;
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        Ok((checkout, git(folder, &["rev-parse", "--show-prefix"])? + &name))
+    }
+
+    fn around(folder: &Path) -> Result<Self, Failure> {
+        let root = git(folder, &["rev-parse", "--show-toplevel"]);
         let root = root.map_err(|why| {
             Failure::Usage(format!(
                 "run this command in a git checkout of the repository that Argo CD or Flux deploys: {why}"

@@ -2,9 +2,11 @@
 
 pub(crate) mod apps;
 pub(crate) mod candidate;
+pub(crate) mod check;
 pub(crate) mod checkout;
 pub(crate) mod follow;
 pub(crate) mod init;
+pub(crate) mod local;
 pub(crate) mod naming;
 pub(crate) mod rollback;
 pub(crate) mod setup;

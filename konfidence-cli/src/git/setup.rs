@@ -40,16 +40,18 @@ pub(crate) fn given_credentials(ca_files: &[PathBuf]) -> Result<Credentials, Fai
     Ok(credentials)
 }
 
-/// Refuses a file that would have the credentials stored where no controllers are.
-pub(crate) async fn require_installed(cluster: &Cluster, file: &Project) -> Result<(), Failure> {
+/// Refuses a file that would have the credentials stored where no controllers are. Returns false if the user may not find
+/// that out, and must therefore store none.
+pub(crate) async fn prove_installed(cluster: &Cluster, file: &Project) -> Result<bool, Failure> {
     if file.has_default_installation() {
-        return Ok(());
+        return Ok(true);
     }
     let bindings = match Api::<ClusterRoleBinding>::all(cluster.client.clone()).list(&ListParams::default()).await {
         Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
+        Err(kube::Error::Api(status)) if status.code == 403 => return Ok(false),
         listed => listed?.items,
     };
-    file.require_installed(&bindings).map_err(Failure::Refused)
+    file.require_installed(&bindings).map(|()| true).map_err(Failure::Refused)
 }
 
 pub(crate) async fn plan(cluster: &Cluster, request: &SetupRequest) -> Result<SetupPlan, Failure> {

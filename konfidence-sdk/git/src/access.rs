@@ -54,7 +54,7 @@ pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
         return Err(Fault::Repository("branch", format!("{branch:?} is not a valid branch name; correct it")));
     }
     for file in target.fields.iter().map(|field| &field.file) {
-        if file.split('/').any(|part| ["", ".", "..", ".git"].contains(&part)) || file.contains(char::is_control) {
+        if !is_plain_path(file) {
             return Err(Fault::Target(format!(
                 "the file path {file:?} must be relative to the repository's root and \
                  contain no `.`, `..` or `.git`, as in envs/dev/values.yaml"
@@ -78,6 +78,11 @@ pub(crate) fn validate_texts(target: &GitTarget) -> Result<(), Fault> {
         ));
     }
     Ok(())
+}
+
+/// Returns whether `path` names a file from the repository's root, in the only way that does.
+pub(crate) fn is_plain_path(path: &str) -> bool {
+    !path.split('/').any(|part| ["", ".", "..", ".git"].contains(&part)) && !path.contains(char::is_control)
 }
 
 /// Also refuses one that lacks fields, or objects to observe.
@@ -112,7 +117,8 @@ pub(crate) fn admit<'a>(target: &GitTarget, allowed: &'a [GitAccess], project: &
     let access = allowed.iter().find(|access| access.url == target.url && access.branch == target.branch);
     let access = access.ok_or_else(|| refusal(format!("write the branch {} of {}", target.branch, target.url)))?;
     for file in target.fields.iter().map(|field| &field.file) {
-        if !access.patterns.iter().any(|pattern| glob::find(pattern, file).is_some())
+        let fits = |patterns: &[String]| patterns.iter().any(|pattern| glob::find(pattern, file).is_some());
+        if (!fits(&access.patterns) || fits(&access.except))
             && !access.paths.iter().any(|path| path == file || (path.ends_with('/') && file.starts_with(path)))
         {
             return Err(refusal(format!("write {file}")));

@@ -73,7 +73,7 @@ use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig,
 pub use builder::ProjectBuilder;
 pub use error::ProjectError;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
-pub use git::{SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
+pub use git::{SetupCheck, SetupHost, SetupPlan, SetupRequest, TeardownHost, TeardownPlan};
 pub use place::Place;
 pub use recorded::Recorded;
 #[doc(hidden)]

@@ -5,6 +5,7 @@
 mod approvers;
 mod generated;
 mod host;
+mod limited;
 mod onboarding;
 mod operations;
 mod outlook;

@@ -197,7 +197,9 @@ impl Trial {
     async fn plan(&self, embedded: &Embedded) -> Result<(Cluster, SetupPlan), Failure> {
         let cluster = Cluster::new(embedded.client(), self.apps.project.name.clone(), embedded.url());
         simulated::create_applications(&cluster, &self.apps).await?;
-        let plan = setup::plan(&cluster, &setup::request(&cluster, &self.apps.text)).await?;
+        let mut request = setup::request(&cluster, &self.apps.text);
+        request.path = None;
+        let plan = setup::plan(&cluster, &request).await?;
         Ok((cluster, plan))
     }
 

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use konfidence_types::annotation;
 use konfidence_types::extension::Extension;
 use konfidence_types::git::{GIT_ACCESS, GitTarget};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Apps, Changes, Expansion};
+use super::{Changes, Expansion};
 use crate::observe::apps::{OWN_CLUSTER, clusters_of, observed_in};
 use crate::observe::{Kind, Name};
-use crate::setup::TEMPLATE;
+use crate::settings::entry::{GROUP, fill};
 use crate::setup::objects::{RBAC, grant, landscape, object};
 use crate::{ClusterCache, glob};
 
@@ -36,10 +35,10 @@ pub struct SetupRecord {
     /// Whether the controllers were not granted pods.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hides_pods: bool,
-    /// The `konfidence.yaml` that new apps follow. It is absent while a set-up is in progress, so that none joins before its gates exist.
+    /// The applied file of a project whose template does not have it yet. No set-up writes this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) file: Option<String>,
-    /// The apps that the set-up has left out and named, so that the status does not repeat them.
+    /// The apps that the set-up of that file has left out.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) left_out: BTreeSet<String>,
 }
@@ -51,13 +50,6 @@ impl Default for SetupRecord {
     }
 }
 
-impl SetupRecord {
-    /// Returns whether the controllers add the new apps of exactly this file.
-    pub fn follows(&self, apps: &Apps) -> bool {
-        self.file.as_ref() == Some(&apps.text)
-    }
-}
-
 /// Returns the name of the ClusterRole with which the controllers of a Helm release observe a project's apps.
 pub fn observer_role(release: &str, project: &str) -> String {
     format!("{release}-observe-{project}")
@@ -66,6 +58,16 @@ pub fn observer_role(release: &str, project: &str) -> String {
 /// Returns the name of the Roles with which they refresh its `applications` or `helmreleases`.
 pub fn refresh_role(project: &str, resource: &str) -> String {
     format!("konfidence-{project}-{resource}")
+}
+
+/// Returns the patterns of an app's files. With `{group}`, each dash of its name may be the one after the group.
+fn files_of_app(file: &str, name: &str, stage: &str) -> Vec<String> {
+    let mut parts = vec![("*", name)];
+    if file.contains(GROUP) {
+        parts.extend(name.match_indices('-').map(|(dash, _)| (&name[..dash], &name[dash + 1..])));
+        parts.extend(name.ends_with('*').then_some((name, "*")));
+    }
+    parts.into_iter().map(|(group, app)| fill(&file.replace(GROUP, group), app, stage)).collect()
 }
 
 impl Expansion<'_> {
@@ -95,6 +97,23 @@ impl Expansion<'_> {
                     .replace(glob::APP, "*")
             })
             .collect()
+    }
+
+    /// Returns the patterns of the files in a branch that belong to the apps of `except`. Another project may write those.
+    fn excepted(&self, branch: &str) -> BTreeSet<String> {
+        let has_own_entry = |name: &&String| self.apps.entries.iter().any(|entry| entry.name.as_ref() == Some(*name));
+        let mut patterns = BTreeSet::new();
+        for stage in self.apps.environments.iter().filter(|stage| stage.target.branch == branch) {
+            for entry in self.apps.entries.iter().filter(|entry| entry.name.is_none()) {
+                let files = entry.fields.iter().map(|field| field.file_in.get(&stage.name).unwrap_or(&field.file));
+                for file in files.filter(|file| file.contains(glob::APP)).map(|file| file.trim_start_matches("./")) {
+                    for name in entry.except.iter().filter(|name| !has_own_entry(name)) {
+                        patterns.extend(files_of_app(file, name, &stage.name));
+                    }
+                }
+            }
+        }
+        patterns
     }
 
     /// Returns the entries of the admin's list that let the apps which join later be observed.
@@ -132,14 +151,26 @@ impl Expansion<'_> {
         }
         observe.extend(self.observable_by_new_apps(record));
         observe.extend((may_read_pods && self.uses_own_cluster()).then(|| "Pod/*".into()));
-        let paths: BTreeSet<_> =
+        let kept: BTreeSet<_> =
             changes.kept.iter().flat_map(|target| &target.fields).map(|field| &field.file).collect();
         let branches: BTreeSet<_> =
             self.apps.environments.iter().map(|stage| (&stage.target.url, &stage.target.branch)).collect();
         let secret = self.apps.project.secret();
         let entries = branches.into_iter().map(|(url, branch)| {
-json!({"url": url, "branch": branch, "paths": paths, "patterns": self.writable(branch), "observe": observe, "secret": secret})
-});
+            let except = self.excepted(branch);
+            let on_branch = self.stages.iter().filter(|stage| stage.target.branch == *branch);
+            let own = on_branch.flat_map(|stage| &stage.target.fields).map(|field| &field.file);
+            let mut paths = kept.clone();
+            paths.extend(own.filter(|file| except.iter().any(|pattern| glob::find(pattern, file).is_some())));
+            let patterns = self.writable(branch);
+            let mut entry = json!({
+                "url": url, "branch": branch, "paths": paths, "patterns": patterns, "observe": observe, "secret": secret,
+            });
+            if !except.is_empty() {
+                entry["except"] = json!(except);
+            }
+            entry
+        });
         entries.collect()
     }
 
@@ -152,25 +183,11 @@ json!({"url": url, "branch": branch, "paths": paths, "patterns": self.writable(b
         object("Namespace", "", &self.apps.project.name, json!({"metadata": metadata}))
     }
 
-    /// Returns the project's namespace as the last write of a set-up, from which on new apps join.
-    pub fn namespace_for_new_apps(&self, changes: &Changes, may_read_pods: bool, record: &SetupRecord) -> Value {
-        let record =
-            SetupRecord { file: Some(self.apps.text.clone()), left_out: self.faulty.clone(), ..record.clone() };
-        self.namespace(changes, may_read_pods, &record)
-    }
-
     /// Returns the objects that all apps share, in the order in which they are applied.
     pub fn common_objects(&self, changes: &Changes, may_read_pods: bool, record: &SetupRecord) -> Vec<Value> {
         let project = &self.apps.project.name;
-        // A config needs a source, and this template never has a vector.
-        let template = json!({
-            "metadata": {"annotations": {annotation::MODE: annotation::MODE_EXTERNAL}},
-            "spec": {"uploadTarget": "git//versions", "components": [{"name": "git//versions"}]},
-        });
-        let mut objects = vec![
-            self.namespace(changes, may_read_pods, &SetupRecord { file: None, ..record.clone() }),
-            object("VectorTemplate", project, TEMPLATE, template),
-        ];
+        let record = &SetupRecord { file: None, left_out: BTreeSet::new(), ..record.clone() };
+        let mut objects = vec![self.namespace(changes, may_read_pods, record), self.template(None, false)];
         for stage in &self.apps.environments {
             let [mut namespace, landscape] = landscape(project, &stage.name);
             if record.auto_join {

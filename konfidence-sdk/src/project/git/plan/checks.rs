@@ -6,8 +6,8 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::policy::internal::mistake_in_check;
 use konfidence_sdk_git::project::internal::{
-    Apps, Examination, Expansion, GIT_SETUP, Recorded, Search, SetupRecord, prove_access, recorded, remarks_on_host,
-    secret_with, some_of,
+    Apps, Changes, Examination, Expansion, GIT_SETUP, GateChanges, Recorded, Search, SetupRecord, prove_access,
+    recorded, remarks_on_host, secret_with, some_of,
 };
 use konfidence_sdk_git::project::{Project as ProjectFile, credentials};
 use konfidence_types::policy::StagePolicy;
@@ -20,7 +20,7 @@ use crate::project::git::apps::PlannedStage;
 use crate::project::git::{PACE, Patience, SetupHost};
 use crate::project::pushes::PushesError;
 use crate::project::{Project, ProjectError, ReleaseStore};
-use crate::store::{Key, Namespace, ObjectStore, Query};
+use crate::store::{Key, Namespace, ObjectStore, Query, StoreError};
 
 pub(super) fn refused(why: impl std::fmt::Display) -> PushesError {
     PushesError::Refused(format!("{why}; nothing was changed"))
@@ -33,33 +33,38 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// credentials, asks the git host about branch protection, finds the Argo CD or Flux objects that deploy each app,
     /// and compares the gates in the file with the gates in the cluster.
     ///
+    /// If the user may not read the project's Secret, it reads only [`SetupRequest::checkout`] and the project's own
+    /// objects, and returns a [limited](SetupPlan::is_limited) plan.
+    ///
     /// # Errors
     /// [`ProjectError::Push`] if the file is invalid, the credentials cannot push to the repository, a namespace or a
-    /// version field belongs to another project, or two stages would watch the same workload. [`ProjectError::Store`]
-    /// if a read fails.
+    /// version field belongs to another project, two stages would watch the same workload, or a limited plan would need
+    /// a cluster admin. [`ProjectError::Store`] if a read fails.
     pub async fn plan_setup(&self, request: &SetupRequest, host: &impl SetupHost) -> Result<SetupPlan, ProjectError> {
         let entry = self.entry(false);
-        let apps = parse(&request.file, &self.name).map_err(PushesError::Invalid)?;
+        let apps = parse(&request.file).map_err(PushesError::Invalid)?;
+        if apps.project.name != self.name {
+            let (project, other) = (&self.name, &apps.project.name);
+            let why = format!(
+                "konfidence.yaml is for the project {other}, not {project}; set up the project {other} instead"
+            );
+            return Err(PushesError::Invalid(why).into());
+        }
+        let Some(secret) = self.secret(&apps.project, &apps.environments[0].target.url, request).await? else {
+            return Box::pin(self.plan_limited(apps, request)).await;
+        };
         let apps = if request.hides_pods { apps.without_pods() } else { apps };
         let record = entry.choices(&apps, request).await?;
-        let secret = self.secret(&apps.project, &apps.environments[0].target.url, request).await?;
         let landscapes = entry.landscapes().await?;
         let recorded = recorded(&entry.targets(&landscapes).await?, &landscapes);
 
         let expansion = Box::pin(find_apps(&apps, request, &secret, &record, &recorded, host)).await?;
-        let changes = Box::pin(self.compare_apps(&expansion)).await?;
-        if !request.prunes {
-            changes.require_pruning().map_err(refused)?;
-        }
-        let policies = entry.store.list_live(&Query::<StagePolicy>::within(&self.name)).await?.items;
-        let inherited = with_predecessors(&recorded, &changes);
-        let mut gates = expansion.gate_changes(&policies, &inherited, request.prunes).map_err(refused)?;
-        gates.loosened.extend(entry.lost_by_handovers(&changes, &policies).await?);
+        let (changes, mut gates) = Box::pin(self.compare_rules(&expansion, &recorded, request.prunes)).await?;
         let examination = entry.examine_clusters(&expansion, request, &secret, host).await?;
 
         let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
         let now = entry.promotions().clock().now();
-        summary.extend(apps.environments.iter().flat_map(|stage| stage.describe_windows(now)));
+        summary.extend(summary::of_windows(&apps, now));
         summary.extend(summary::of_grants(&expansion, request, &record));
         let troubles = examination.findings.iter().filter_map(|finding| finding.as_ref().err());
         summary.extend(troubles.chain(&gates.warnings).map(|why| format!("warning: {why}")));
@@ -73,36 +78,43 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         gates.loosened.extend(predecessor.loosened.clone());
         summary.extend(summary::of_loosened(&gates));
 
-        let mut common = vec![json!(secret)];
-        common.extend(expansion.common_objects(&changes, !request.hides_pods, &record));
-        if request.allows_refresh {
-            common.extend(expansion.optional_grants(&record));
-        }
-        let stopped = expansion.stages.iter().filter(|stage| {
-            let is_read_only = stage.target.app.as_ref().is_some_and(|app| app.read_only);
-            (is_read_only || stage.unmatched().is_some()) && changes.changed.contains(&stage.to_string())
-        });
-        let header = ["app".into()].into_iter().chain(apps.environments.iter().map(|stage| stage.name.clone()));
         let of_pods = summary::of_running_pods(&expansion, &recorded).into_iter().map(Err).collect();
         let findings =
             [summary::findings(&expansion, &changes, &gates), examination.findings, others, of_pods].concat();
-        let writes = AppWrites {
-            stages: PlannedStage::all(&expansion),
-            removed: if request.prunes { changes.gone.values().cloned().collect() } else { Vec::new() },
-            stopped: stopped.map(|stage| Key::new(&stage.environment.namespace, &stage.app)).collect(),
-            auto_join: record
-                .auto_join
-                .then(|| expansion.namespace_for_new_apps(&changes, !request.hides_pods, &record)),
-            secret,
-            common,
-            gates,
-        };
+        let mut writes = AppWrites::new(&expansion, &changes, gates, request, &record);
+        let unfinished = writes.common.remove(0);
+        let shared = expansion.common_objects(&changes, !request.hides_pods, &record).into_iter();
+        writes.common.push(json!(secret));
+        writes.common.extend(shared.map(|it| if it["kind"] == unfinished["kind"] { unfinished.clone() } else { it }));
+        if request.allows_refresh {
+            writes.common.extend(expansion.optional_grants(&record));
+        }
+        writes.secret = Some(secret);
         Ok(SetupPlan {
-            table: [vec![header.collect()], expansion.table()].concat(),
+            table: summary::table(&expansion),
             notes: expansion.remarks.clone(),
             findings,
             ..self.plan(request, summary, predecessor, Writes::Apps(Box::new(writes)))
         })
+    }
+
+    /// Returns how the Stages and the gates of `expansion` differ from those in the cluster.
+    pub(super) async fn compare_rules(
+        &self,
+        expansion: &Expansion<'_>,
+        recorded: &Recorded,
+        prunes: bool,
+    ) -> Result<(Changes, GateChanges), ProjectError> {
+        let entry = self.entry(false);
+        let changes = Box::pin(self.compare_apps(expansion)).await?;
+        if !prunes {
+            changes.require_pruning().map_err(refused)?;
+        }
+        let policies = entry.store.list_live(&Query::<StagePolicy>::within(&self.name)).await?.items;
+        let inherited = with_predecessors(recorded, &changes);
+        let mut gates = expansion.gate_changes(&policies, &inherited, prunes).map_err(refused)?;
+        gates.loosened.extend(entry.lost_by_handovers(&changes, &policies).await?);
+        Ok((changes, gates))
     }
 
     /// Returns a plan that has no table, and of which nothing is confirmed yet.
@@ -127,29 +139,51 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         }
     }
 
-    /// Returns the project's Secret with the credentials of `request`.
+    /// Returns the project's Secret with the credentials of `request`. `None`: the user may not read it.
     pub(super) async fn secret(
         &self,
         file: &ProjectFile,
         url: &str,
         request: &SetupRequest,
-    ) -> Result<Secret, ProjectError> {
-        let stored = self.store.get_live(&Key::<Secret>::new(&file.installation.0, file.secret())).await?;
-        Ok(secret_with(file, url, stored.as_deref(), &request.credentials))
+    ) -> Result<Option<Secret>, StoreError> {
+        match self.store.get_live(&Key::<Secret>::new(&file.installation.0, file.secret())).await {
+            Err(StoreError::Forbidden { .. }) => Ok(None),
+            stored => Ok(Some(secret_with(file, url, stored?.as_deref(), &request.credentials))),
+        }
     }
 }
 
-fn parse(file: &str, project: &str) -> Result<Apps, String> {
+impl AppWrites {
+    /// Returns the writes that the project's role `admin` allows. Of the objects that all apps share, that is the template.
+    pub(super) fn new(
+        expansion: &Expansion<'_>,
+        changes: &Changes,
+        gates: GateChanges,
+        request: &SetupRequest,
+        record: &SetupRecord,
+    ) -> Self {
+        let stopped = expansion.stages.iter().filter(|stage| {
+            let is_read_only = stage.target.app.as_ref().is_some_and(|app| app.read_only);
+            (is_read_only || stage.unmatched().is_some()) && changes.changed.contains(&stage.to_string())
+        });
+        Self {
+            secret: None,
+            common: vec![expansion.template(request.path.as_deref(), false)],
+            stages: PlannedStage::all(expansion),
+            gates,
+            removed: if request.prunes { changes.gone.values().cloned().collect() } else { Vec::new() },
+            stopped: stopped.map(|stage| Key::new(&stage.environment.namespace, &stage.app)).collect(),
+            last: expansion.template(request.path.as_deref(), true),
+            awaits_new_apps: record.auto_join,
+        }
+    }
+}
+
+pub(super) fn parse(file: &str) -> Result<Apps, String> {
     let apps =
         Apps::parse(file).ok_or("konfidence.yaml has no `apps` key; run `konfidence init` for suggestions")??;
     apps.validate_checks(mistake_in_check)?;
     apps.project.require_known_provider(file)?;
-    if apps.project.name != project {
-        let other = &apps.project.name;
-        return Err(format!(
-            "konfidence.yaml is for the project {other}, not {project}; set up the project {other} instead"
-        ));
-    }
     Ok(apps)
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_git::project::internal::{GateChanges, prove, recorded, remarks_on_host};
 use konfidence_sdk_git::project::{Project as ProjectFile, Versions, examine, vector_of};
 use konfidence_types::Landscape;
@@ -13,6 +12,7 @@ use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::checks::refused;
+use super::limited::needs_cluster_admin;
 use super::{SetupPlan, SetupRequest, Writes};
 use crate::git::GitStore;
 use crate::project::entry::Entry;
@@ -30,6 +30,12 @@ pub(super) struct ComponentWrites {
     pub(super) has_new_stage: bool,
 }
 
+pub(super) fn parse(text: &str) -> Result<ProjectFile, String> {
+    let file = ProjectFile::parse(text).ok_or("konfidence.yaml has no `git` key")??;
+    file.require_known_provider(text)?;
+    Ok(file)
+}
+
 #[doc(hidden)]
 impl<S: ReleaseStore + GitStore + Clone + 'static> Project<S> {
     /// Does for a file with `components` what [`plan_setup`](Self::plan_setup) does for one with `apps`.
@@ -39,12 +45,13 @@ impl<S: ReleaseStore + GitStore + Clone + 'static> Project<S> {
     /// # Errors
     /// Those of `plan_setup`.
     pub async fn plan_setup_of_components(&self, request: &SetupRequest) -> Result<SetupPlan, ProjectError> {
-        let file = ProjectFile::parse(&request.file).unwrap_or(Err("konfidence.yaml has no `git` key".into()));
-        let file = file.map_err(PushesError::Invalid)?;
-        file.require_known_provider(&request.file).map_err(PushesError::Invalid)?;
+        let file = parse(&request.file).map_err(PushesError::Invalid)?;
         let file = if request.hides_pods { file.without_pods() } else { file };
         let (entry, git) = (self.entry(false), &*request.git);
-        let secret: Secret = self.secret(&file, &file.stages[0].target.url, request).await?;
+        let Some(secret) = self.secret(&file, &file.stages[0].target.url, request).await? else {
+            let reason = "the project's role admin can set up only a project with `apps`".into();
+            return Err(needs_cluster_admin(&[reason], request, false).into());
+        };
         entry.require_own_namespaces(&file, file.stages.iter().map(|stage| file.namespace_of(stage)).collect()).await?;
         let mut pod_namespaces = BTreeSet::new();
         for name in file.workload_namespaces(&self.store).await?.into_iter().filter(|_| !request.hides_pods) {

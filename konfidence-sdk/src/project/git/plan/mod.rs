@@ -1,11 +1,14 @@
 //! The set-up of a project, in two steps: a plan that changes nothing, and the writes that carry it out.
 //!
 //! For a project with `apps`, `checks` makes the plan, `summary` describes it, and `writes` applies it. `components` does all
-//! that for the other form. `handovers` finds the protections that an app would lose with its name.
+//! that for the other form. `handovers` finds the protections that an app would lose with its name. `limited` makes the plan
+//! of a user who has only the project's role `admin`, and `offline` checks the file without a cluster.
 
 mod checks;
 mod components;
 mod handovers;
+mod limited;
+mod offline;
 mod summary;
 mod writes;
 
@@ -16,6 +19,7 @@ use konfidence_sdk_git::project::internal::GateChanges;
 use konfidence_types::Stage;
 use serde_json::Value;
 
+pub use self::offline::SetupCheck;
 use super::apps::PlannedStage;
 use super::predecessor::Predecessor;
 use crate::git::{Clusters, Credentials, Git};
@@ -51,6 +55,12 @@ pub struct SetupRequest {
     /// An empty list keeps the setting of the previous setup. The default for the first setup is `argocd` and
     /// `flux-system`.
     pub search_namespaces: Vec<String>,
+    /// A checkout of the repository that needs no credentials. The setup reads it instead of the git host if the user may
+    /// not read the project's Secret. See [`SetupPlan::is_limited`].
+    pub checkout: Option<Arc<dyn Git>>,
+    /// The path of the file from the root of the repository, by default `konfidence.yaml`. The controllers report when the
+    /// file there differs from the applied one. `None` turns that off.
+    pub path: Option<String>,
 }
 
 impl SetupRequest {
@@ -69,6 +79,8 @@ impl SetupRequest {
             prunes: false,
             auto_join: None,
             search_namespaces: Vec::new(),
+            checkout: None,
+            path: Some("konfidence.yaml".into()),
         }
     }
 }
@@ -106,15 +118,17 @@ enum Writes {
 }
 
 struct AppWrites {
-    secret: Secret,
+    /// `None`: the user may not read it.
+    secret: Option<Secret>,
     common: Vec<Value>,
     stages: Vec<PlannedStage>,
     gates: GateChanges,
     removed: Vec<Key<Stage>>,
     /// The Stages that become held or read-only, and so would leave a pull request behind.
     stopped: Vec<Key<Stage>>,
-    /// The last write, from which on new apps join.
-    auto_join: Option<Value>,
+    /// The last write, which records the file as applied. From then on, new apps may join.
+    last: Value,
+    awaits_new_apps: bool,
 }
 
 impl SetupPlan {
@@ -124,6 +138,12 @@ impl SetupPlan {
             Writes::Apps(writes) => &writes.gates.loosened,
             Writes::Components(writes) => &writes.gates.loosened,
         }
+    }
+
+    /// Returns whether the plan was made for a user who may not read the project's Secret, such as a CI job with the
+    /// project's role `admin`. Such a plan changes no namespace, grant or credential.
+    pub fn is_limited(&self) -> bool {
+        matches!(&self.writes, Writes::Apps(writes) if writes.secret.is_none())
     }
 
     /// Returns the number of Stages that the project's files define.

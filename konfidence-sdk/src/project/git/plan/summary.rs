@@ -2,12 +2,26 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use konfidence_sdk_git::project::internal::{
-    AppStage, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of,
+    AppStage, Apps, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of,
 };
 use konfidence_types::git::GitTarget;
 
 use super::SetupRequest;
+
+/// Returns the versions in git below a header with the stages' names.
+pub(super) fn table(expansion: &Expansion<'_>) -> Vec<Vec<String>> {
+    let stages = expansion.apps.environments.iter().map(|stage| stage.name.clone());
+    [vec![["app".into()].into_iter().chain(stages).collect()], expansion.table()].concat()
+}
+
+/// Says when each window opens. A window that a team shares with its stage is said once.
+pub(super) fn of_windows(apps: &Apps, now: Timestamp) -> Vec<String> {
+    let mut said = BTreeSet::new();
+    let lines = apps.all_environments().flat_map(|stage| stage.describe_windows(now));
+    lines.filter(|line| said.insert(line.clone())).collect()
+}
 
 pub(super) fn of_changes(
     expansion: &Expansion<'_>,
