@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2154 # operator.sh and gitea.sh set the variables.
+# shellcheck disable=SC2154 # gitea.sh and the script that sources this set the variables.
 # The chart on an API server without a node. Processes stand in for its pod and for Argo CD, beside a real Prometheus.
 sink=$((port + 1)) metrics=$((port + 2)) prometheus=$((port + 3))
 trap 'kill -9 $(jobs -p) "$(cat ~/pid)" 2>/dev/null || true' EXIT
@@ -23,7 +23,7 @@ start_controllers() {
     mapfile -t arguments < <(kubectl -n konfidence-system get deployment konfidence-controllers -o json | jq -r '.spec.template.spec.containers[0].args[]')
     kubectl config view --raw --flatten -o json |
         jq --arg token "$(kubectl -n konfidence-system create token konfidence-controllers)" '.users[].user = {token: $token}' >~/account
-    KUBECONFIG=~/account KONFIDENCE_LISTEN=127.0.0.1:$metrics POD_NAMESPACE=konfidence-system KONFIDENCE_GIT_INTERVAL=5 \
+    KUBECONFIG=~/account KONFIDENCE_LISTEN=127.0.0.1:$metrics POD_NAMESPACE=konfidence-system KONFIDENCE_GIT_INTERVAL=${interval:-5} \
         konfidence-controllers "${arguments[@]}" &>>~/controllers.log &
     controllers=$!
 }
@@ -52,8 +52,8 @@ END
     done
 }
 
-# Starts Argo CD's stand-in, and Prometheus with the chart's alerts. Their times are shorter, and promtool tests the real ones.
-start_monitoring() {
+# Starts Argo CD's stand-in, for four apps in three stages.
+start_argocd() {
     kubectl create namespace argocd
     kubectl apply -f - <<END
 ---
@@ -62,6 +62,11 @@ start_monitoring() {
         versions: [{name: v1alpha1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
 END
     argocd &
+    await '^12$' eval 'kubectl -n argocd get applications -o name | wc -l'
+}
+
+# Starts Prometheus with the chart's alerts. Their times are shorter, and promtool tests the real ones.
+start_monitoring() {
     chart --set monitoring.alerts=true --show-only templates/monitoring.yaml |
         sed -n '/^spec:/,$ {/^spec:/d; s/for: [1-9].*/for: 20s/; s/\[15m\]/[30s]/; p}' >~/alerts.yaml
     cat >~/prometheus.yaml <<END
@@ -70,7 +75,6 @@ rule_files: [alerts.yaml]
 scrape_configs: [{job_name: konfidence, static_configs: [{targets: ["127.0.0.1:$metrics"], labels: {namespace: konfidence-system}}]}]
 END
     prometheus --config.file ~/prometheus.yaml --storage.tsdb.path ~/series --web.listen-address "127.0.0.1:$prometheus" &>~/prometheus.log &
-    await '^12$' eval 'kubectl -n argocd get applications -o name | wc -l'
 }
 
 query() { curl -sSf "http://127.0.0.1:$prometheus/api/v1/query" --data-urlencode "query=$1" | jq -r '.data.result[0].value[1]'; }

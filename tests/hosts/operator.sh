@@ -41,6 +41,7 @@ END
 publish
 install
 start_controllers
+start_argocd
 start_monitoring
 
 step "setup prints the values for the roles, and doctor names a namespace that lacks them"

@@ -94,6 +94,7 @@ pub(super) const TIERS: &[Row] = {
         row("konfidence-git", "adapter", "hosts::real_gitea", piece(Git, "hosts")),
         row("konfidence-cli", "cli", "git::a_protected_branch", piece(Git, "hosts")),
         row("konfidence-cli", "cli", "git::an_operator", piece(Git, "operator")),
+        row("konfidence-cli", "cli", "git::three_teams", piece(Git, "operator")),
 
         row("konfidence-sdk-impact", "real", "examples::", Ci),
         row("konfidence-sdk-impact", "real", "generated::f20_helm_4", Ci),

@@ -64,12 +64,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 
         let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
         let now = entry.promotions().clock().now();
-        summary.extend(summary::of_windows(&apps, now));
+        summary.extend(apps.all_environments().flat_map(|stage| stage.describe_windows(now)));
         summary.extend(summary::of_grants(&expansion, request, &record));
         let troubles = examination.findings.iter().filter_map(|finding| finding.as_ref().err());
         summary.extend(troubles.chain(&gates.warnings).map(|why| format!("warning: {why}")));
-        let targets: Vec<_> = apps.environments.iter().map(|stage| (&*stage.name, &stage.target)).collect();
-        summary.extend(remarks_on_host(&*request.git, &secret, &targets, now).await);
+        summary.extend(remarks_on_host(&*request.git, &secret, &apps.ways_of_writing(), now).await);
         let of_apps: Vec<_> = expansion.stages.iter().map(|it| (&*it.environment.name, &it.target)).collect();
         let predecessor = Box::pin(self.predecessor(&*request.git, &secret, &of_apps)).await?;
         summary.extend_from_slice(&predecessor.lines);
@@ -200,8 +199,8 @@ async fn find_apps<'a>(
     let credentials = credentials(secret, &apps.environments[0].target.url).map_err(refused)?;
     let trees = apps.read(git, &credentials).await.map_err(refused)?;
     let mut expansion = apps.expand(&trees).map_err(refused)?;
-    for stage in &apps.environments {
-        prove_access(git, Some(secret), &stage.target).await.map_err(refused)?;
+    for (_, target) in apps.ways_of_writing() {
+        prove_access(git, Some(secret), target).await.map_err(refused)?;
     }
     let mut patience = Patience::default();
     let search = loop {

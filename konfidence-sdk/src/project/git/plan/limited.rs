@@ -161,7 +161,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let (changes, gates) = Box::pin(self.compare_rules(&expansion, &recorded, request.prunes)).await?;
 
         let mut summary = summary::of_changes(&expansion, &changes, &gates, request.prunes);
-        summary.extend(summary::of_windows(&apps, entry.promotions().clock().now()));
+        let now = entry.promotions().clock().now();
+        summary.extend(apps.all_environments().flat_map(|stage| stage.describe_windows(now)));
         summary.push(NOT_CHECKED.into());
         summary.extend(gates.warnings.iter().map(|why| format!("warning: {why}")));
         summary.extend((!left_out.is_empty()).then(|| {

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
 use konfidence_sdk_git::project::internal::{
-    AppStage, Apps, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of,
+    AppStage, Changes, Expansion, GateChanges, Recorded, SetupRecord, some_of,
 };
 use konfidence_types::git::GitTarget;
 
@@ -14,13 +13,6 @@ use super::SetupRequest;
 pub(super) fn table(expansion: &Expansion<'_>) -> Vec<Vec<String>> {
     let stages = expansion.apps.environments.iter().map(|stage| stage.name.clone());
     [vec![["app".into()].into_iter().chain(stages).collect()], expansion.table()].concat()
-}
-
-/// Says when each window opens. A window that a team shares with its stage is said once.
-pub(super) fn of_windows(apps: &Apps, now: Timestamp) -> Vec<String> {
-    let mut said = BTreeSet::new();
-    let lines = apps.all_environments().flat_map(|stage| stage.describe_windows(now));
-    lines.filter(|line| said.insert(line.clone())).collect()
 }
 
 pub(super) fn of_changes(
