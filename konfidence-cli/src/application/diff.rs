@@ -29,7 +29,8 @@ const ROLLBACK_PATIENCE: Duration = Duration::from_secs(5);
 /// Show what a promotion would change: the versions in git, or a pushed application's manifests
 ///
 /// For promotion through git, the command shows the versions that would change, the stages in which the new versions
-/// have run, and any warnings about them. With --to and no name, it shows all apps that wait for an approval in that stage,
+/// have run, and any warnings about them. In a checkout, it also shows all configuration that the source stage has gained and
+/// this one lacks, even if no version waits. With --to and no name, it shows all apps that wait for an approval in that stage,
 /// and ends with the command that approves exactly those changes.
 ///
 /// For a pushed application, it shows what the promotion could break or delete, and how the new manifests differ from
@@ -44,6 +45,10 @@ pub(crate) struct Diff {
 
     #[command(flatten)]
     candidate: CandidateArgs,
+
+    /// With --to and no name: show only the apps of this team
+    #[arg(long, value_name = "TEAM", requires = "to", conflicts_with = "name", value_parser = name::namespace)]
+    team: Option<String>,
 
     /// For promotion through git: print the values of all changed configuration keys, which may include credentials.
     /// Without this option, only booleans, short numbers, quantities and durations are printed
@@ -66,11 +71,19 @@ impl Diff {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let [given] = &*self.names else {
             let stage = self.candidate.stage_of_several()?;
-            return Selection { cluster: &self.cluster.connect().await?, stage, apps: &self.names }
-                .diff(self.output, self.show_values)
-                .await;
+            return Selection {
+                cluster: &self.cluster.connect().await?,
+                stage,
+                apps: &self.names,
+                team: self.team.as_deref(),
+            }
+            .diff(self.output, self.show_values)
+            .await;
         };
         let cluster = self.cluster.connect().await?;
+        if let Some(place) = self.candidate.at_rest(&cluster, given).await? {
+            return self.at_rest(&cluster, place).await;
+        }
         let reader = self.registry.reader()?;
         let named = self.candidate.find_any(&cluster, given).await?;
         let key = Key::<VectorPromotion>::new(&cluster.namespace, named.as_ref().map_or(given, |it| &it.promotion));
@@ -93,12 +106,18 @@ impl Diff {
             let lines = crate::git::diff(&reader, &target, to).await?;
             let waiting = cluster.in_project(async |project| project.candidates(Place::from(&name)).await).await?;
             let review = waiting.into_iter().find(|review| review.promotion == key.name()).or(named);
+            // The review already says that earlier changes were not examined.
+            let lacking = candidate::lacking(&cluster, Place::from(&name)).await.unwrap_or_default();
             if let Some(format) = self.output {
-                return format.print(&json!({"to": to, "lines": lines, "review": review}));
+                return format.print(&json!({"to": to, "lines": lines, "review": review, "lacking": lacking}));
             }
-            review.iter().try_for_each(|review| {
-                crate::format::data(candidate::lines(review, self.show_values).join("\n") + "\n")
-            })?;
+            if let Some(review) = &review {
+                let mut shown = candidate::lines(review, self.show_values);
+                if let Some(lacking) = &lacking {
+                    shown.extend(candidate::lines_of_lacking(lacking, Some(review), &review.stage, self.show_values));
+                }
+                crate::format::data(shown.join("\n") + "\n")?;
+            }
             if let Ok(gates) = cluster.project().gates(Place::from(&name)).await {
                 let mut closed = gates.of_promotion(key.name()).iter().filter(|gate| !gate.passes());
                 closed.try_for_each(|gate| say(format!("it waits: {}", gate.fact().text)))?;
@@ -122,6 +141,28 @@ impl Diff {
         data["to"] = to.as_str().into();
         data["lines"] = change.difference().into();
         format.print(&data)
+    }
+
+    /// Shows what a stage lacks although no version waits for it (V173).
+    async fn at_rest(&self, cluster: &Cluster, place: Place<'_>) -> Result<(), Failure> {
+        let Place { landscape: stage, name: app } = place;
+        let lacking = candidate::lacking(cluster, place).await;
+        let unread = lacking.as_ref().err().map(|why| {
+            format!(
+                "not examined: the configuration that {stage} lacks, because {why}; run this command in a checkout of \
+                 the project's repository, after `git fetch`"
+            )
+        });
+        let lacking = lacking.unwrap_or_default();
+        if let Some(format) = self.output {
+            unread.into_iter().for_each(complain);
+            return format.print(&json!({"to": null, "lines": [], "review": null, "lacking": lacking}));
+        }
+        say(format!("no version of {app} is waiting to be promoted to {stage}"))?;
+        unread.into_iter().try_for_each(say)?;
+        lacking.iter().try_for_each(|lacking| {
+            crate::format::data(candidate::lines_of_lacking(lacking, None, stage, self.show_values).join("\n") + "\n")
+        })
     }
 }
 

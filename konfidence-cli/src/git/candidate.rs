@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use clap::Args;
-use konfidence_sdk::project::versions::Review;
 use konfidence_sdk::project::versions::internal::with_version;
+use konfidence_sdk::project::versions::{Configuration, Review};
 use konfidence_sdk::project::{Place, ProjectError};
-use konfidence_sdk_git::project::internal::configuration_lines;
+use konfidence_sdk_git::project::internal::{configuration_lines, lacking_lines};
 
+use super::checkout::Checkout;
+use super::local::LocalGit;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::{quote, wrapped};
@@ -37,6 +39,16 @@ impl CandidateArgs {
             return Err(usage("--version needs a single app, as in `cart --to prod --version 1.2.0`"));
         }
         self.to.as_deref().ok_or_else(|| usage("name the stage of the apps with --to, as in `cart web --to prod`"))
+    }
+
+    /// Returns the place that `app` and --to name, if nothing waits for it and the user has asked for no version.
+    pub(crate) async fn at_rest<'a>(&'a self, cluster: &Cluster, app: &'a str) -> Result<Option<Place<'a>>, Failure> {
+        let (Some(stage), None) = (&self.to, &self.version) else { return Ok(None) };
+        let place = Place { landscape: stage, name: app };
+        let is_at_rest = cluster.in_project(async |project| {
+            Ok(project.candidates(place).await?.is_empty() && project.uncommitted(place).await?.is_none())
+        });
+        Ok(is_at_rest.await?.then_some(place))
     }
 
     /// Returns the candidate that the user may mean, which is the newest by default. `None`: `app` is the name of a promotion.
@@ -135,6 +147,24 @@ pub(crate) fn lines(review: &Review, shows_values: bool) -> Vec<String> {
         .iter()
         .flat_map(|list| configuration_lines(list, &review.stage, &read_in_checkout, shows_values));
     lines.iter().map(|line| wrapped(line)).chain(configuration).collect()
+}
+
+/// Returns the configuration that `place` lacks by the checkout in the working folder, or why that cannot tell.
+pub(crate) async fn lacking(cluster: &Cluster, place: Place<'_>) -> Result<Option<Configuration>, String> {
+    let checkout = Checkout::here().map_err(|_| "this folder is no git checkout")?;
+    let lacking = Box::pin(cluster.project().lacking_configuration(place, &LocalGit::new(&checkout))).await;
+    lacking.map_err(|error| error.to_string())
+}
+
+/// Returns that configuration as escaped lines. After a `review`, they leave out what that has listed.
+pub(crate) fn lines_of_lacking(
+    lacking: &Configuration,
+    review: Option<&Review>,
+    stage: &str,
+    shows_values: bool,
+) -> Vec<String> {
+    let reviewed = review.map(|review| review.configuration.clone().unwrap_or_default());
+    lacking_lines(lacking, reviewed.as_ref(), stage, &read_in_checkout, shows_values)
 }
 
 /// Reads a file of a commit, if the working folder is a checkout that has that commit.

@@ -16,6 +16,19 @@ pub(super) struct Timeline<'a> {
     pub(super) steps: Vec<[&'a Files; 2]>,
 }
 
+impl<'a> Timeline<'a> {
+    pub(super) fn of_one_branch(revisions: &'a [(String, Files)]) -> Self {
+        Self { steps: revisions.iter().map(|(_, files)| [files, files]).collect() }
+    }
+
+    /// Two branches have no common order, so all changes of the target count as later. Neither list may be empty.
+    pub(super) fn of_two_branches(source: &'a [(String, Files)], target: &'a [(String, Files)]) -> Self {
+        let of_source = source.iter().map(|(_, files)| [files, &target[0].1]);
+        let of_target = target.iter().map(|(_, files)| [&source[source.len() - 1].1, files]);
+        Self { steps: of_source.chain(of_target).collect() }
+    }
+}
+
 /// One file of one stage while the timeline is followed.
 struct Followed<'a> {
     stage: &'a Branch,

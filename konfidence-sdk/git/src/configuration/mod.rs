@@ -5,6 +5,7 @@
 //! | `files` | which files are compared |
 //! | `keys` | which keys a file has |
 //! | `changes` | which of those the next stage lacks |
+//! | `lacking` | which it lacks over the whole history, whether or not a version waits |
 //! | `moves` | which versions the source takes from a new repository |
 //! | `secrets` | which values are shown where |
 //! | `text` | what an approver reads |
@@ -14,6 +15,7 @@
 mod changes;
 mod files;
 mod keys;
+pub(crate) mod lacking;
 mod moves;
 mod secrets;
 #[cfg(test)]
@@ -151,16 +153,8 @@ impl Sides {
             covers: Vec::from_iter(self.compares_keys.then(|| id(&newest))),
             ..Comparison::default()
         });
-        let mut pairs = if self.compares_keys { self.pairs(git, heads).await? } else { Pairs::new() };
-        if pairs.len() > MAX_FILES {
-            comparison.gap = Some(format!(
-                "the app has more than {MAX_FILES} files, so Konfidence \
-                 compared only the files that contain its versions"
-            ));
-            pairs = self.pairs_of_fields();
-        }
-        let source_paths = [fields::files(&source.fields), pairs.keys().cloned().collect()].concat();
-        let target_paths = [fields::files(&target.fields), pairs.values().cloned().collect()].concat();
+        let pairs = if self.compares_keys { self.pairs(git, heads, comparison).await? } else { Pairs::new() };
+        let [source_paths, target_paths] = self.paths(&pairs);
         let mut hasher = DefaultHasher::new();
         // A file that is no text cannot be read here, although the history has it. The head then stands for it.
         git.read(&source.remote, source_head, &source_paths).await.map_err(|_| source_head).hash(&mut hasher);
@@ -180,7 +174,21 @@ impl Sides {
         Ok(())
     }
 
-    async fn pairs(&self, git: &dyn Git, [source_head, target_head]: &[String; 2]) -> Result<Pairs, GitError> {
+    /// Returns all files that are read of the source, and of the target.
+    fn paths(&self, pairs: &Pairs) -> [Vec<String>; 2] {
+        [
+            [fields::files(&self.source.fields), pairs.keys().cloned().collect()].concat(),
+            [fields::files(&self.target.fields), pairs.values().cloned().collect()].concat(),
+        ]
+    }
+
+    /// Returns the files to compare. If those are too many, `comparison` gets a gap.
+    async fn pairs(
+        &self,
+        git: &dyn Git,
+        [source_head, target_head]: &[String; 2],
+        comparison: &mut Comparison,
+    ) -> Result<Pairs, GitError> {
         let mut pairs = Pairs::new();
         for (source_folder, target_folder) in self.folders() {
             let source = (&*source_folder, &*self.source.stage);
@@ -194,6 +202,13 @@ impl Sides {
             }
         }
         pairs.extend(self.pairs_of_fields());
+        if pairs.len() > MAX_FILES {
+            comparison.gap = Some(format!(
+                "the app has more than {MAX_FILES} files, so Konfidence \
+                 compared only the files that contain its versions"
+            ));
+            pairs = self.pairs_of_fields();
+        }
         Ok(pairs)
     }
 
@@ -218,18 +233,16 @@ impl Sides {
             };
             start -= source[..start].iter().rev().take_while(is_since_release).count();
         }
-        let (newest, newest_files) = &source[source.len() - 1];
-        let steps = if self.has_one_branch() {
-            source[start..].iter().map(|(_, files)| [files, files]).collect()
+        let newest = &source[source.len() - 1].0;
+        let timeline = if self.has_one_branch() {
+            Timeline::of_one_branch(&source[start..])
         } else {
-            // Two branches have no common order, so all that the target has changed since its last release counts as later.
             let earlier =
                 target.iter().rposition(|(_, files)| id(&versions(&self.target, files)) != comparison.replaces);
             let since_release = &target[earlier.map_or(0, |earlier| earlier + 1).min(target.len() - 1)..];
-            let of_source = source[start..].iter().map(|(_, files)| [files, &since_release[0].1]);
-            of_source.chain(since_release.iter().map(|(_, files)| [newest_files, files])).collect()
+            Timeline::of_two_branches(&source[start..], since_release)
         };
-        let mut lacking = self.lacking(pairs, &Timeline { steps });
+        let mut lacking = self.lacking(pairs, &timeline);
         let named: Vec<_> = lacking.iter().map(|(key, _)| (&key.files, &key.key, key.change)).collect();
         comparison.digest = fnv(&serde_json::json!(named).to_string(), 8);
         comparison.total = lacking.len();

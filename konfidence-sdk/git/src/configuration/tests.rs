@@ -1,7 +1,7 @@
 use futures::executor::block_on;
 use serde_json::json;
 
-use super::text::{Configuration, configuration_lines};
+use super::text::{ChangedKey, Configuration, configuration_lines};
 use super::*;
 use crate::{MemoryGit, Remote};
 
@@ -270,4 +270,34 @@ fn v71_no_value_is_stored_and_no_credential_is_shown() {
         assert_eq!(places.map(|place| place.contains("hunter2")), [false; 3], "{text}: {shown}");
         assert!(!shown.is_empty(), "{text}");
     }
+}
+
+#[test]
+fn v173_all_that_the_source_has_gained_is_listed_without_a_new_version() {
+    let rows: &[(_, &[_], _)] = &[
+        ("main", &[], ""),
+        ("main", &[(DEV, "{tag: v1, a: 1, b: 2}")], "b"),
+        ("main", &[(DEV, "{tag: v2, a: 1, q: 1}"), (PROD, "{tag: v2, a: 9}")], "q"),
+        ("main", &[(DEV, "{tag: v1, a: 1, q: 1}"), (PROD, "{tag: v1, a: 9, q: 5}")], ""),
+        ("main", &[(DEV, "{tag: v1, a: 1, q: 1}"), (DEV, "{tag: v1, a: 1}")], ""),
+        ("main", &[(DEV, "{tag: v1, a: 1, log: debug}")], ""),
+        ("main", &[("cart/dev/job.yaml", "a: 1")], "file cart/dev/job.yaml"),
+        ("prod", &[(DEV, "{tag: v2, a: 1, q: 1, r: 1}"), (PROD, "{tag: v2, a: 9, r: 2}")], "q"),
+    ];
+    for (prod_branch, commits, expected) in rows {
+        let git = MemoryGit::default();
+        // What the source had before the target existed is no gain.
+        let first = [(DEV, "{tag: v0}"), (DEV, "{tag: v1, a: 1}"), (PROD, "{tag: v1, a: 9}")];
+        for (file, text) in first.iter().chain(*commits) {
+            git.commit(if *file == PROD { prod_branch } else { "main" }, file, text);
+        }
+        let comparison = block_on(sides("cart/values-STAGE.yaml", "tag", prod_branch).gained(&git)).unwrap();
+        let mut names: Vec<_> = Configuration::of(&comparison).keys.iter().map(ChangedKey::name).collect();
+        // Two branches have no common order, so there it cannot be told that `a` is older than the target.
+        names.retain(|name| *prod_branch == "main" || name != "a");
+        assert_eq!((&*names.join(", "), comparison.gap), (*expected, None), "{commits:?}");
+    }
+    let elsewhere = MemoryGit::default();
+    elsewhere.commit("main", "README.md", "");
+    assert!(block_on(sides("cart/values-STAGE.yaml", "tag", "main").gained(&elsewhere)).is_err());
 }

@@ -24,7 +24,7 @@ const MAX_VALUE: usize = 60;
 pub struct Configuration {
     /// The source's Landscape.
     pub source: String,
-    /// The first 25 keys. Those that already differed between the stages come last.
+    /// The keys, of which a review has the first 25. Those that already differed between the stages come last.
     pub keys: Vec<ChangedKey>,
     /// The number of all keys.
     pub total: usize,
@@ -91,6 +91,14 @@ impl Configuration {
             return key.name();
         }
         format!("{}: {}", key.target_file.rsplit('/').next().unwrap_or_default(), key.key)
+    }
+
+    /// Removes the keys that `shown` lists too.
+    fn beyond(&self, shown: &Self) -> Self {
+        let mut stored = self.stored.clone();
+        stored.keys.retain(|own| !shown.keys.iter().any(|key| key.key == own.key && key.source_file == own.files.0));
+        stored.total -= self.stored.keys.len() - stored.keys.len();
+        Self::of(&stored)
     }
 
     /// Returns each key with its change, and with what `stage` has if that is something else than the source had.
@@ -165,6 +173,44 @@ pub fn configuration_lines(
     checkout: &ReadFile<'_>,
     shows_all: bool,
 ) -> Vec<String> {
+    let heading = format!(
+        "{source} changed this configuration along with the version, and {stage} does not have these changes:",
+        source = configuration.source
+    );
+    list(heading, configuration, stage, checkout, shows_all)
+}
+
+/// Does the same for all that the source has gained. After a review, it has only the keys that the `reviewed` list lacks.
+pub fn lacking_lines(
+    lacking: &Configuration,
+    reviewed: Option<&Configuration>,
+    stage: &str,
+    checkout: &ReadFile<'_>,
+    shows_all: bool,
+) -> Vec<String> {
+    let (source, commit) = (&lacking.source, lacking.stored.commits.as_ref().map_or("", |commits| &commits[1]));
+    let rest = reviewed.map_or_else(|| lacking.clone(), |reviewed| lacking.beyond(reviewed));
+    let when = if reviewed.is_some() { " earlier" } else { "" };
+    let heading = format!("{source} gained this configuration{when}, and {stage} lacks it at commit {commit:.7}:");
+    let mut lines = list(heading, &rest, stage, checkout, shows_all);
+    if lines.is_empty() && reviewed.is_some() {
+        return lines;
+    }
+    let mut add = |line: String| lines.push(OneLine(&line).to_string());
+    if rest.keys.is_empty() {
+        add(format!("{stage} lacks no configuration that {source} has gained, at commit {commit:.7}"));
+    }
+    lacking.stored.gap.iter().for_each(|gap| add(format!("not examined: {gap}")));
+    lines
+}
+
+fn list(
+    heading: String,
+    configuration: &Configuration,
+    stage: &str,
+    checkout: &ReadFile<'_>,
+    shows_all: bool,
+) -> Vec<String> {
     if configuration.keys.is_empty() {
         return Vec::new();
     }
@@ -173,10 +219,7 @@ pub fn configuration_lines(
     let [key_width, change_width] = [0, 1].map(|column| {
         rows.iter().map(|row| row[column].chars().count()).filter(|width| *width <= MAX_VALUE).max().unwrap_or(0)
     });
-    let mut lines = vec![format!(
-        "{source} changed this configuration along with the version, and {stage} does not have these changes:",
-        source = configuration.source
-    )];
+    let mut lines = vec![heading];
     // A CI system would take a line that begins with `::` for a command.
     lines.extend(rows.iter().map(|[key, change, own]| {
         format!("  {:key_width$}   {change:change_width$}   {own}", key.trim_start_matches([':', '#', ' ']))

@@ -52,7 +52,8 @@ pub mod internal {
     pub use super::repository::{
         close_pull_request, examine_host, open_pull_request, prove, prove_access, remarks_on_host, secret_with,
     };
-    pub use crate::configuration::text::{ChangedKey, Configuration, configuration_lines};
+    pub use crate::configuration::lacking::lacking_configuration;
+    pub use crate::configuration::text::{ChangedKey, Configuration, configuration_lines, lacking_lines};
     pub use crate::expiry::describe_grant_expiry;
     pub use crate::new_apps::APPS_JOINED;
     pub use crate::review::{Concerns, LandscapeStage, Review, RollbackReason, Run, review};

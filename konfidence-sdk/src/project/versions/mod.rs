@@ -13,6 +13,7 @@ mod candidates;
 mod cells;
 mod changes;
 mod code;
+mod configuration;
 mod decisions;
 mod effects;
 mod filters;
@@ -62,7 +63,7 @@ pub mod internal {
     pub use super::candidates::{reviews_of, with_version};
     pub use super::decisions::is_futile;
     pub use super::effects::{effect, version_in};
-    pub use super::notes::summary;
+    pub use super::notes::{of_file, summary};
     pub use super::rollbacks::{RollbackState, way_on};
     pub use super::table::hide_settled_apps;
 
