@@ -22,7 +22,7 @@
 //! | `branches` | the names of the branches of our pull requests |
 //! | `signals` | what an operator's monitoring reads from the stored objects |
 //! | `all_pull_requests` | the status of the gates on the pull requests of others |
-//! | `new_apps` | the domain that gives new apps their Stages |
+//! | `new_apps` | the domain that gives new apps their Stages, and reports a `konfidence.yaml` that is not applied |
 //! | `configuration` | the keys that came with a version in its source, and that the next stage lacks |
 //! | `review` | what a candidate changes and where it has run, for an approver and for a pull request |
 //! | `settings` | a team's `konfidence.yaml` |

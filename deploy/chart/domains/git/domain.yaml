@@ -15,7 +15,5 @@ changes:
 options:
   autoJoin:
     switches: [--git-auto-join]
-    leases: [konfidence-git-new-apps]
     moreRules:
-    - {apiGroups: [""], resources: [namespaces], verbs: [list, watch]}
     - {apiGroups: [konfidence.cloud], resources: [deploymenttargets, stages, vectorpromotionconfigs], verbs: [create]}

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk_git::project::internal::{AUTO_JOIN, HostFinding, examine_host};
-use konfidence_sdk_git::project::{Project, why_unconfirmable};
-use konfidence_types::Stage;
+use konfidence_sdk_git::project::internal::{APPS_JOINED, AUTO_JOIN, HostFinding, examine_host};
+use konfidence_sdk_git::project::{Project, TEMPLATE, why_unconfirmable};
 use konfidence_types::git::GitTarget;
+use konfidence_types::{Stage, VectorTemplate, condition};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
@@ -75,6 +75,20 @@ async fn with_host_and_controllers(
     let gates_all = stages.iter().any(|(_, target)| target.gate_all_pull_requests);
     let namespace = Api::<Namespace>::all(cluster.client.clone()).get_opt(&project.name).await?;
     let has_auto_join = namespace.is_some_and(|namespace| namespace.labels().contains_key(AUTO_JOIN));
-    findings.extend(Installation::read(cluster).await?.of_git(cluster, gates_all, has_auto_join).await);
+    findings.extend(Installation::read(cluster).await?.of_git(cluster, gates_all).await);
+    if has_auto_join {
+        findings.push(adds_new_apps(cluster, &project.name).await?);
+    }
     Ok(findings)
+}
+
+/// The domain `git-new-apps` always runs, but has this condition only where it adds apps.
+async fn adds_new_apps(cluster: &Cluster, project: &str) -> Result<Finding, Failure> {
+    let template = Api::<VectorTemplate>::namespaced(cluster.client.clone(), project).get_opt(TEMPLATE).await?;
+    let status = template.and_then(|template| template.status).unwrap_or_default();
+    let lack = condition(&status.conditions, APPS_JOINED).is_none().then(|| {
+        "no controller adds new apps: run `konfidence install --git --set domains.git.autoJoin=true`, and check its pods"
+            .to_owned()
+    });
+    Ok(Finding::unless(lack, "the controllers add new apps".to_owned()))
 }

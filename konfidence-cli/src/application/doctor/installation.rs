@@ -17,7 +17,6 @@ use crate::failure::Failure;
 
 const SWITCH: &str = "run `konfidence install --registry HOST`, or give the chart domains.application.enabled=true";
 const GIT_SWITCH: &str = "run `konfidence install --git`";
-const AUTO_JOIN_SWITCH: &str = "run `konfidence install --git --set domains.git.autoJoin=true`";
 const GIT_DOMAINS: [&str; 5] = ["promotion", "landscape", "delivery", "policy", "git"];
 const DOMAINS: [&str; 5] = ["promotion", "landscape", "delivery", "policy", "application"];
 
@@ -174,19 +173,11 @@ impl Installation {
     }
 
     /// Checks that the controllers of promotion through git run. Those of `konfidence dev` run as long as its server does.
-    pub(super) async fn of_git(
-        &self,
-        cluster: &Cluster,
-        gates_all_pull_requests: bool,
-        has_auto_join: bool,
-    ) -> Vec<Finding> {
+    pub(super) async fn of_git(&self, cluster: &Cluster, gates_all_pull_requests: bool) -> Vec<Finding> {
         let domains = GIT_DOMAINS.into_iter().chain(gates_all_pull_requests.then_some("git-pull-requests"));
         let mut findings = Vec::new();
         for domain in domains.filter(|_| !self.is_embedded) {
             findings.push(runs(cluster, domain, GIT_SWITCH).await);
-        }
-        if has_auto_join && !self.is_embedded {
-            findings.push(runs(cluster, "git-new-apps", AUTO_JOIN_SWITCH).await);
         }
         findings
     }

@@ -11,9 +11,9 @@ use konfidence_git::GitProgram;
 use konfidence_kube::process::Controller;
 use konfidence_sdk::kernel::{ApiVerb, Permission};
 use konfidence_sdk::policy::Policies;
-use konfidence_sdk::types::delivery::VectorActivation;
+use konfidence_sdk::types::delivery::{DeploymentTarget, VectorActivation};
 use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
-use konfidence_sdk::types::{Landscape, VectorPromotionConfig};
+use konfidence_sdk::types::{Landscape, Stage, VectorPromotionConfig};
 use konfidence_sdk_core::clock::parse_duration;
 use konfidence_sdk_git::{AllPullRequests, GitReleases, NewApps, Settings};
 
@@ -63,13 +63,19 @@ impl Assemble for Flags {
         let releases = releases.with_clusters(clusters.clone());
         let all_pull_requests = AllPullRequests::new(releases.clone());
         let connected = releases.clone();
+        let mut new_apps = NewApps::new(releases.clone());
         if self.git_auto_join {
-            let clusters = clusters.clone();
-            parts.run(Controller::new(NewApps::new(releases.clone())).through(move |store| {
-                clusters.connect(store.client().clone());
-                Arc::new(store)
-            }));
+            parts.also_needs(Permission::on::<Stage>([ApiVerb::Create]));
+            parts.also_needs(Permission::on::<DeploymentTarget>([ApiVerb::Create]));
+            parts.also_needs(Permission::on::<VectorPromotionConfig>([ApiVerb::Create]));
+        } else {
+            new_apps = new_apps.without_joining();
         }
+        let searched = clusters.clone();
+        parts.run(Controller::new(new_apps).through(move |store| {
+            searched.connect(store.client().clone());
+            Arc::new(store)
+        }));
         let of_stages = Arc::new(context.metrics.registry.add(metrics::GitMetrics::register));
         let of_targets = of_stages.clone();
         let controller = Controller::new(releases.clone())

@@ -1,4 +1,4 @@
-//! The steps that follow from a survey: the objects of the apps that join, the report on those that wait, and the next survey.
+//! The steps that follow from a survey: the objects of the apps that join, the report, and the next survey.
 
 use jiff::Timestamp;
 use konfidence_sdk_core::clock::after;
@@ -8,19 +8,22 @@ use konfidence_sdk_core::marks::Marked;
 use konfidence_sdk_core::marks::apps::APP;
 use konfidence_sdk_core::store::{Key, Namespace};
 use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::FILE_APPLIED;
 use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate, condition};
 use serde_json::{Value, json};
 
+use super::file::Verdict;
 use super::{APPS_JOINED, Action, Effect, NewApps, View};
-use crate::setup::apps::GIT_SETUP;
+use crate::setup::TEMPLATE;
+use crate::setup::apps::{APPLIED_FILE, GIT_SETUP};
 
 /// Maximum number of waiting apps that the condition names.
 const MAX_NAMED: usize = 20;
 
 pub(super) fn decide(view: &View, now: Timestamp) -> Plan<NewApps> {
-    let mut plan = Plan::default();
-    if !view.inputs.record.auto_join {
-        plan.steps.extend(report(view.template.as_deref(), None, now));
+    let (mut plan, template) = (Plan::default(), view.template.as_deref());
+    if !view.inputs.reads_git() {
+        plan.steps.extend(report(template, Some(&Verdict::NoFile), None, now));
         return plan;
     }
     let survey = Step::effect(Action::Survey, Effect(view.inputs.clone(), now));
@@ -28,19 +31,27 @@ pub(super) fn decide(view: &View, now: Timestamp) -> Plan<NewApps> {
         plan.push(survey);
         return plan;
     };
-    let waiting = match job.latest() {
+    let failed = |why: &String| vec![format!("new apps cannot be added to the project: {why}")];
+    let (file, waiting) = match job.latest() {
         _ if job.is_running() => return plan,
-        Some(Ok(found)) if found.joining.is_empty() => found.waiting.clone(),
-        Some(Ok(found)) if view.has_tried => view.refusal.iter().chain(&found.waiting).cloned().collect(),
-        Some(Ok(found)) => {
-            plan.steps.extend(found.joining.iter().flat_map(|objects| create(view, objects)));
-            plan.wake_at(after(now, view.interval));
-            return plan;
+        Some(Ok(look)) => {
+            let waiting = match &look.apps {
+                Some(Ok(found)) if found.joining.is_empty() => found.waiting.clone(),
+                Some(Ok(found)) if view.has_tried => view.refusal.iter().chain(&found.waiting).cloned().collect(),
+                Some(Ok(found)) => {
+                    plan.steps.extend(found.joining.iter().flat_map(|objects| create(view, objects)));
+                    plan.wake_at(after(now, view.interval));
+                    return plan;
+                }
+                Some(Err(why)) => failed(why),
+                None => Vec::new(),
+            };
+            (look.file.as_ref().map(|file| &file.verdict), waiting)
         }
-        Some(Err(why)) => vec![format!("new apps cannot be added to the project: {why}")],
-        None => Vec::new(),
+        Some(Err(why)) => (None, failed(why)),
+        None => (None, Vec::new()),
     };
-    plan.steps.extend(report(view.template.as_deref(), Some(&waiting), now));
+    plan.steps.extend(report(template, file, view.inputs.adds_apps.then_some(&*waiting), now));
     let due = after(job.ended(now), view.interval);
     if now < due {
         plan.wake_at(due);
@@ -54,12 +65,16 @@ pub(super) fn decide(view: &View, now: Timestamp) -> Plan<NewApps> {
 fn create(
     view: &View,
     (target, stage, config): &(DeploymentTarget, Stage, VectorPromotionConfig),
-) -> [Step<NewApps>; 4] {
+) -> [Step<NewApps>; 5] {
     fn setup(namespace: Option<&Namespace>) -> Value {
         json!(namespace.and_then(|namespace| namespace.value(&GIT_SETUP)))
     }
-    fn vector(stage: Option<&Stage>) -> Value {
-        json!(stage.map(|stage| &stage.spec.vector))
+    fn applied(template: Option<&VectorTemplate>) -> Value {
+        json!(template.and_then(|template| template.value(&APPLIED_FILE)))
+    }
+    // A Stage without its team's label would lack that team's gates.
+    fn start(stage: Option<&Stage>) -> Value {
+        json!(stage.map(|stage| (&stage.spec.vector, stage.team())))
     }
     fn flow(config: Option<&VectorPromotionConfig>) -> Value {
         json!(config.map(|config| (
@@ -70,28 +85,48 @@ fn create(
         )))
     }
     let project = Key::cluster(&view.inputs.project);
+    let template = Key::new(&view.inputs.project, TEMPLATE);
     let creation = |write| Step::write(Action::Create, write).on_failure(OnFailure::INFORM).continuing();
     [
         Step::guard(Action::Confirm, Guard::holds(&project, setup, json!(view.inputs.record))),
-        creation(Write::create(stage)).adopting(Guard::holds(&Key::of(stage), vector, vector(Some(stage)))),
+        Step::guard(Action::Confirm, Guard::holds(&template, applied, applied(view.template.as_deref()))),
+        creation(Write::create(stage)).adopting(Guard::holds(&Key::of(stage), start, start(Some(stage)))),
         creation(Write::create(config)).adopting(Guard::holds(&Key::of(config), flow, flow(Some(config)))),
         creation(Write::create(target)),
     ]
 }
 
-/// Returns the write of the condition, unless the template has that already. Without `waiting`, the condition is removed.
-fn report(template: Option<&VectorTemplate>, waiting: Option<&[String]>, now: Timestamp) -> Option<Step<NewApps>> {
+/// Returns the write of both conditions, unless the template has them already.
+///
+/// Without `file`, its condition stays as it is. Without `waiting`, that of the apps is removed.
+fn report(
+    template: Option<&VectorTemplate>,
+    file: Option<&Verdict>,
+    waiting: Option<&[String]>,
+    now: Timestamp,
+) -> Option<Step<NewApps>> {
     let template = template?;
     let stored = template.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    let conditions = match waiting {
-        None => stored.iter().filter(|condition| condition.type_ != APPS_JOINED).cloned().collect(),
-        Some(waiting) => {
-            let state = if waiting.is_empty() { ("True", "AllJoined") } else { ("False", "AppsWaiting") };
-            let lines = waiting.iter().map(|sentence| foreign(sentence).replace('\n', " "));
-            let message = konfidence_sdk_base::first_of(lines, MAX_NAMED, "\n");
-            with(stored, merge(condition(stored, APPS_JOINED), APPS_JOINED, state, message, None, Moves::OnStatus, now))
+    let mut conditions = stored.to_vec();
+    let mut set = |type_: &str, state: Option<((&str, &str), String)>| match state {
+        None => conditions.retain(|condition| condition.type_ != type_),
+        Some((state, message)) => {
+            let next = merge(condition(stored, type_), type_, state, message, None, Moves::OnStatus, now);
+            conditions = with(&conditions, next);
         }
     };
+    match file {
+        None => {}
+        Some(Verdict::NoFile) => set(FILE_APPLIED, None),
+        Some(Verdict::Applied) => set(FILE_APPLIED, Some((("True", "Applied"), String::new()))),
+        Some(Verdict::Differs(why)) => set(FILE_APPLIED, Some((("False", "FileDiffers"), foreign(why)))),
+    }
+    let joined = waiting.map(|waiting| {
+        let state = if waiting.is_empty() { ("True", "AllJoined") } else { ("False", "AppsWaiting") };
+        let lines = waiting.iter().map(|sentence| foreign(sentence).replace('\n', " "));
+        (state, konfidence_sdk_base::first_of(lines, MAX_NAMED, "\n"))
+    });
+    set(APPS_JOINED, joined);
     if conditions == stored {
         return None;
     }

@@ -1,18 +1,21 @@
-//! The domain that gives a repository's new apps their Stages, in the projects whose admin has asked for that (V59, V60).
+//! The domain that tells a project what its repository has and it lacks: another `konfidence.yaml` (V171), and new apps, which
+//! get their Stages if the admin has asked for that (V59, V60).
 //!
-//! It follows the copy of `konfidence.yaml` that the set-up has stored on the project's namespace, and never the one in git.
-//! It only creates objects. `survey` reads git and the clusters, `project::apps::joining` has the rules, and `decide` the steps.
+//! It follows the copy of `konfidence.yaml` that the set-up has stored, and never the one in git. It only creates objects.
+//! `file` compares the two, `survey` looks for apps, `project::apps::joining` has the rules for those, and `decide` the steps.
 
 mod decide;
+mod file;
 mod survey;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::{Event, NoEvents};
-use konfidence_sdk_core::kernel::ApiVerb::{Create, Get, List};
+use konfidence_sdk_core::kernel::ApiVerb::{Get, List};
 use konfidence_sdk_core::kernel::retried::{JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Reconciler,
@@ -26,11 +29,12 @@ use konfidence_types::git::GIT_ACCESS;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
 use kube::ResourceExt;
 
+use self::file::FileReading;
 use self::survey::{Inputs, Survey};
 use crate::GitReleases;
 use crate::access::identity;
 use crate::setup::TEMPLATE;
-use crate::setup::apps::GIT_SETUP;
+use crate::setup::apps::{APPLIED_FILE, AppliedFile, GIT_SETUP};
 
 /// The condition of a project's VectorTemplate whose message has a line for each new app that waits.
 pub const APPS_JOINED: &str = "AppsJoined";
@@ -43,16 +47,26 @@ domain_store! {
 type Read<'a> = Reader<'a, dyn NewAppsStore>;
 
 /// The domain that adds a repository's new apps to each project that was set up with `auto_join`. It commits nothing.
+///
+/// It also reports when `konfidence.yaml` on a project's branch differs from the applied one. Besides the permissions that it
+/// declares, it needs `create` on Stages, DeploymentTargets and VectorPromotionConfigs to add apps.
 #[derive(Clone)]
 pub struct NewApps {
     releases: GitReleases,
+    adds_apps: bool,
     background: Background<Key<Namespace>>,
 }
 
 impl NewApps {
     /// Creates the domain, which uses the git, the clusters and the interval of `releases`.
     pub fn new(releases: GitReleases) -> Self {
-        Self { releases, background: Background::default() }
+        Self { releases, adds_apps: true, background: Background::default() }
+    }
+
+    /// Adds no apps, whatever a project asks for, and only reports a file that differs.
+    #[must_use]
+    pub fn without_joining(self) -> Self {
+        Self { adds_apps: false, ..self }
     }
 
     /// Returns the reconciler of this domain over `store`, with the system clock and without events.
@@ -60,22 +74,37 @@ impl NewApps {
         Reconciler::new(self, Arc::new(store), Arc::new(SystemClock), Arc::new(NoEvents))
     }
 
-    async fn inputs(&self, read: &Read<'_>, namespace: &Namespace) -> Result<Inputs, StoreError> {
-        let project = namespace.name_any();
-        let allowed = namespace.value(&GIT_ACCESS).unwrap_or_default();
-        let secret = match allowed.iter().find_map(|access| access.secret.as_ref()) {
-            Some(name) => {
-                read.live().get(&Key::<Secret>::new(&self.releases.settings.namespace, name)).await?.found().cloned()
-            }
-            None => None,
+    async fn inputs(
+        &self,
+        read: &Read<'_>,
+        namespace: &Namespace,
+        template: Option<&VectorTemplate>,
+    ) -> Result<Inputs, StoreError> {
+        let record = namespace.value(&GIT_SETUP).unwrap_or_default();
+        let mut inputs = Inputs {
+            project: namespace.name_any(),
+            applied: AppliedFile::of(template, &record),
+            adds_apps: self.adds_apps && record.auto_join,
+            record,
+            allowed: namespace.value(&GIT_ACCESS).unwrap_or_default(),
+            secret: None,
+            landscapes: BTreeMap::new(),
+            targets: Vec::new(),
         };
-        let landscapes = read.list(&Query::<Landscape>::within(&project)).await?.items;
+        if inputs.reads_git()
+            && let Some(name) = inputs.allowed.iter().find_map(|access| access.secret.as_ref())
+        {
+            let key = Key::<Secret>::new(&self.releases.settings.namespace, name);
+            inputs.secret = read.live().get(&key).await?.found().cloned();
+        }
+        if !inputs.adds_apps {
+            return Ok(inputs);
+        }
+        let landscapes = read.list(&Query::<Landscape>::within(&inputs.project)).await?.items;
         let landscapes = landscapes
             .iter()
             .filter_map(|landscape| Some((recorded_namespace(landscape)?.into(), landscape.name_any())));
-        let record = namespace.value(&GIT_SETUP).unwrap_or_default();
-        let mut inputs =
-            Inputs { project, record, allowed, secret, landscapes: landscapes.collect(), targets: Vec::new() };
+        inputs.landscapes = landscapes.collect();
         let repository = inputs.allowed.first().map(|access| identity(&access.url));
         for stored in read.list(&Query::<DeploymentTarget>::all()).await?.items {
             let is_own = stored.namespace().is_some_and(|namespace| inputs.landscapes.contains_key(&namespace));
@@ -89,12 +118,32 @@ impl NewApps {
     }
 }
 
+/// The result of one look at a project's repository.
+#[derive(Debug)]
+struct Look {
+    /// `None`: git has never answered.
+    file: Option<FileReading>,
+    /// `None`: no apps join this project.
+    apps: Option<Result<Arc<Survey>, String>>,
+}
+
+impl Look {
+    /// `last` is the previous result for the same inputs, which saves all work while no branch moves.
+    async fn take(ports: GitReleases, inputs: Arc<Inputs>, last: Option<Arc<Self>>, now: Timestamp) -> Self {
+        let earlier = last.as_ref().and_then(|last| last.file.as_ref());
+        let file = file::read(&ports, &inputs, earlier).await.or_else(|| earlier.cloned());
+        let earlier = last.and_then(|last| last.apps.clone()?.ok());
+        let apps = if inputs.adds_apps { Some(survey::run(&ports, &inputs, earlier, now).await) } else { None };
+        Self { file, apps }
+    }
+}
+
 /// What one decision sees of a project.
 pub struct View {
     inputs: Arc<Inputs>,
     template: Option<Arc<VectorTemplate>>,
-    /// The last survey, if that had the same inputs.
-    job: Option<JobAttempt<Arc<Survey>, String>>,
+    /// The last look, if that had the same inputs.
+    job: Option<JobAttempt<Arc<Look>, String>>,
     has_tried: bool,
     refusal: Option<String>,
     interval: SignedDuration,
@@ -104,7 +153,7 @@ pub struct View {
 #[derive(Default)]
 pub struct Memory {
     inputs: Option<Arc<Inputs>>,
-    job: Option<RetriedJob<Arc<Survey>, String>>,
+    job: Option<RetriedJob<Arc<Look>, String>>,
     /// Whether the creation of the last survey's objects has begun. What has failed is repeated after the next survey.
     has_tried: bool,
     /// Why the last creation has failed.
@@ -112,7 +161,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    fn job_for(&self, inputs: &Inputs) -> Option<JobAttempt<Arc<Survey>, String>> {
+    fn job_for(&self, inputs: &Inputs) -> Option<JobAttempt<Arc<Look>, String>> {
         if self.inputs.as_deref() == Some(inputs) { self.job.as_ref().map(RetriedJob::attempt) } else { None }
     }
 }
@@ -146,9 +195,10 @@ impl Domain for NewApps {
         let Some(namespace) = namespace.present().filter(|namespace| namespace.has(&GIT_SETUP)) else {
             return Ok(None);
         };
-        let inputs = Arc::new(self.inputs(read, namespace).await?);
+        let template = read.live().get(&Key::<VectorTemplate>::new(key.name(), TEMPLATE)).await?.found().cloned();
+        let inputs = Arc::new(self.inputs(read, namespace, template.as_deref()).await?);
         Ok(Some(View {
-            template: read.live().get(&Key::<VectorTemplate>::new(key.name(), TEMPLATE)).await?.found().cloned(),
+            template,
             job: memory.job_for(&inputs),
             has_tried: memory.has_tried,
             refusal: memory.refusal.clone(),
@@ -178,8 +228,9 @@ impl Domain for NewApps {
 
     async fn perform(&self, Effect(inputs, now): &Effect, memory: &mut Memory) -> Result<(), Failure> {
         let last = memory.job_for(inputs).and_then(|job| job.latest()?.clone().ok());
-        let survey = survey::run(self.releases.clone(), inputs.clone(), last, *now);
-        let job = RetriedJob::start(&self.background, Key::cluster(&inputs.project), None, survey);
+        let look = Look::take(self.releases.clone(), inputs.clone(), last, *now);
+        let look = async move { Ok(Arc::new(look.await)) };
+        let job = RetriedJob::start(&self.background, Key::cluster(&inputs.project), None, look);
         *memory = Memory { inputs: Some(inputs.clone()), job: Some(job), ..Memory::default() };
         Ok(())
     }
@@ -209,11 +260,15 @@ impl Domain for NewApps {
         });
         kinds.kind(namespace.verbs([Get]));
         // It is watched only for its cache, which the next poll reads.
-        kinds.kind(KindUse::<DeploymentTarget, Self>::watched(|_, _| keys([])).verbs([Create]));
-        kinds.kind::<Stage>(KindUse::live().verbs([Create]));
-        kinds.kind::<VectorPromotionConfig>(KindUse::live().verbs([Create]));
+        kinds.kind(KindUse::<DeploymentTarget, Self>::watched(|_, _| keys([])));
+        kinds.kind::<Stage>(KindUse::live());
+        kinds.kind::<VectorPromotionConfig>(KindUse::live());
         kinds.kind::<Landscape>(KindUse::live().verbs([List]));
-        kinds.kind::<VectorTemplate>(KindUse::live().writing_status());
+        let template = KindUse::<VectorTemplate, Self>::watched(|_, changed| {
+            let applied = changed.readable().filter(|template| template.has(&APPLIED_FILE));
+            keys(applied.map(|_| Key::cluster(changed.key.namespace())))
+        });
+        kinds.kind(template.trimmed(|it| it.spec.vector_config = None).packed().verbs([Get]).writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.releases.settings.namespace));
     }
 }

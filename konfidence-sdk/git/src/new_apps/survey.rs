@@ -11,20 +11,32 @@ use konfidence_types::{Stage, VectorPromotionConfig};
 use kube::ResourceExt;
 
 use crate::setup::apps::joining::Circumstances;
-use crate::setup::apps::{AUTO_JOIN, Apps, Search, SetupRecord, recorded};
+use crate::setup::apps::{AUTO_JOIN, AppliedFile, Apps, Search, SetupRecord, recorded};
 use crate::{GitReleases, access};
+
+pub(super) const UNFINISHED: &str = "`konfidence setup` has not finished for this project; have an admin run it again";
 
 /// What a survey depends on in our own cluster. Its result counts only while this stays the same.
 #[derive(Clone, PartialEq)]
 pub(super) struct Inputs {
     pub(super) project: String,
     pub(super) record: SetupRecord,
+    pub(super) applied: Option<AppliedFile>,
+    /// Whether both the controllers and the project want that. Otherwise the Landscapes and the targets are left out.
+    pub(super) adds_apps: bool,
     pub(super) allowed: Vec<GitAccess>,
     pub(super) secret: Option<Arc<Secret>>,
     /// The names of the project's Landscapes, by their namespaces.
     pub(super) landscapes: BTreeMap<String, String>,
     /// The names and specs of its targets, and of the others in its repository.
     pub(super) targets: Vec<DeploymentTarget>,
+}
+
+impl Inputs {
+    /// Returns whether there is anything to look for in the repository.
+    pub(super) fn reads_git(&self) -> bool {
+        self.adds_apps || self.applied.as_ref().is_some_and(|applied| applied.path.is_some())
+    }
 }
 
 /// The Secret must not reach a log.
@@ -44,15 +56,15 @@ pub(super) struct Survey {
 
 /// Returns what is new. `last` is the previous result for the same inputs, which saves all work while no branch moves.
 pub(super) async fn run(
-    ports: GitReleases,
-    inputs: Arc<Inputs>,
+    ports: &GitReleases,
+    inputs: &Inputs,
     last: Option<Arc<Survey>>,
     now: Timestamp,
 ) -> Result<Arc<Survey>, String> {
-    const UNFINISHED: &str = "`konfidence setup` has not finished for this project; have an admin run it again";
     const CONNECTING: &str = "a cluster has not answered yet";
-    let Inputs { project, record, allowed, secret, landscapes, targets } = &*inputs;
-    let apps = record.file.as_deref().and_then(Apps::parse).ok_or(UNFINISHED)??;
+    let Inputs { project, record, applied, allowed, secret, landscapes, targets, .. } = inputs;
+    let applied = applied.as_ref().filter(|applied| applied.is_finished).ok_or(UNFINISHED)?;
+    let apps = Apps::parse(&applied.text).ok_or(UNFINISHED)??;
     let may_read_pods = crate::setup::may_read_pods(allowed, "*");
     let apps = if record.hides_pods { apps.without_pods() } else { apps };
     let secret = secret.as_ref().ok_or(UNFINISHED)?;
@@ -87,8 +99,13 @@ pub(super) async fn run(
         expansion.find_matches(&search.ok_or(CONNECTING)?, &trees, &recorded);
         let changes = expansion.changes(targets, landscapes)?;
         let overlaps = expansion.examine(clusters, secret, may_read_pods, now).ok_or(CONNECTING)?.overlaps;
-        let (joining, waiting) =
-            expansion.joining(&Circumstances { changes: &changes, recorded: &recorded, allowed, overlaps: &overlaps });
+        let (joining, waiting) = expansion.joining(&Circumstances {
+            changes: &changes,
+            recorded: &recorded,
+            allowed,
+            overlaps: &overlaps,
+            teamless: &applied.teamless,
+        });
         let objects = joining.into_iter().map(|stage| serde_json::from_value(expansion.objects_of(stage).into()));
         survey.joining = objects.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
         for (_, _, config) in &mut survey.joining {
@@ -96,6 +113,6 @@ pub(super) async fn run(
         }
         survey.waiting = waiting;
     }
-    survey.waiting.extend(expansion.newly_left_out(&recorded, record));
+    survey.waiting.extend(expansion.newly_left_out(&recorded, &applied.left_out));
     Ok(Arc::new(survey))
 }

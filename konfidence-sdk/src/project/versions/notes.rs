@@ -9,7 +9,7 @@ use konfidence_sdk_core::release::versions::in_words;
 use konfidence_sdk_git::project::internal::{APPS_JOINED, describe_grant_expiry, flow_of};
 use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, RETURNED};
-use konfidence_types::git::UNREADY;
+use konfidence_types::git::{FILE_APPLIED, UNREADY};
 use konfidence_types::{VectorTemplate, condition};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -81,6 +81,12 @@ pub(super) fn of_new_apps(template: &VectorTemplate) -> Vec<Note> {
     let joined = template.status.as_ref().and_then(|status| condition(&status.conditions, APPS_JOINED));
     let lines = joined.into_iter().flat_map(|joined| joined.message.lines());
     lines.map(|line| Note { apps: Vec::new(), stage: String::new(), state: State::Held, text: line.into() }).collect()
+}
+
+/// Returns a note if `konfidence.yaml` on the project's branch is not the applied one (V171).
+pub fn of_file(template: &VectorTemplate) -> Option<Note> {
+    let applied = condition(&template.status.as_ref()?.conditions, FILE_APPLIED).filter(|it| it.status == "False")?;
+    Some(Note { apps: Vec::new(), stage: String::new(), state: State::Held, text: applied.message.clone() })
 }
 
 /// Returns a note if the token of the project's repository expires soon (V83).

@@ -1,5 +1,6 @@
 //! The life of a project with apps: its set-up from one file, the apps that join, and its end.
 
+mod applied_file;
 mod canaries;
 mod configuration;
 mod evidence;
