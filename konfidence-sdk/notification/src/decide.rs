@@ -91,27 +91,48 @@ pub(super) fn names(entry: &str, stage: &str) -> bool {
         .contains(&entry.strip_prefix("stage/").filter(|_| place != "stage").unwrap_or(entry))
 }
 
+/// Returns whether the `stages` and the `teams` of a Notifier both include `stage`, which belongs to `team`.
+pub(super) fn includes((stages, teams): (&[String], &[String]), stage: &str, team: &str) -> bool {
+    (stages.is_empty() || stages.iter().any(|entry| names(entry, stage)))
+        && (teams.is_empty() || teams.iter().any(|entry| entry == team))
+}
+
 /// A misspelt entry would otherwise look like a quiet stage (N8).
 fn note_unknown_stages(snapshot: &Snapshot, notes: &mut Notes) {
-    let entries = snapshot.notifier.spec.stages.iter().map(String::as_str);
-    let unknown: Vec<_> = entries.filter(|entry| !snapshot.stages.iter().any(|stage| names(entry, stage))).collect();
+    let (spec, all) = (&snapshot.notifier.spec, &snapshot.stages);
+    let (mut stages, mut teams) = (spec.stages.clone(), spec.teams.clone());
+    stages.retain(|entry| !all.iter().any(|(stage, _)| names(entry, stage)));
+    teams.retain(|entry| all.iter().all(|(_, team)| team != entry));
+    let mut unknown = Vec::new();
+    if !stages.is_empty() {
+        unknown.push(format!("no Stage or Order matches {} in spec.stages", stages.join(", ")));
+    }
+    if !teams.is_empty() {
+        unknown.push(format!("no Stage belongs to {} in spec.teams", teams.join(", ")));
+    }
     if unknown.is_empty() {
         return notes.remove(STAGES_FOUND);
     }
-    let message =
-        format!("no Stage or Order matches {} in spec.stages; create it, or correct the name", unknown.join(", "));
+    let message = format!("{}; create it, or correct the name", unknown.join(", and "));
     notes.set(STAGES_FOUND, false, "StageNotFound", message);
 }
 
 fn selects(spec: &Selection, notice: &Notice) -> bool {
-    let fits = |entry: &String| names(entry, &notice.stage);
     let ends_failure = notice.event == Occasion::Recovered && spec.events.contains(&Occasion::Failed);
-    (spec.events.is_empty() || spec.events.contains(&notice.event) || ends_failure)
-        && (spec.stages.is_empty() || notice.page.starts_with("/upgrade/") || spec.stages.iter().any(fits))
+    let is_named = spec.events.contains(&notice.event);
+    // These belong to no stage, and have been asked for by name.
+    let needs_no_stage = notice.page.starts_with("/upgrade/") || (is_named && notice.event == Occasion::FileDiffers);
+    (spec.events.is_empty() || is_named || ends_failure)
+        && (needs_no_stage || includes((&spec.stages, &spec.teams), &notice.stage, &notice.team))
 }
 
 fn is_early(notice: &Notice, now: Timestamp) -> bool {
-    (notice.event == Occasion::NeedsApproval || is_about_repository(notice)) && now < time_of(notice)
+    (is_request(notice) || is_about_repository(notice)) && now < time_of(notice)
+}
+
+/// Returns whether a notice asks for something that may be done before it is sent.
+fn is_request(notice: &Notice) -> bool {
+    matches!(notice.event, Occasion::NeedsApproval | Occasion::NeedsReport | Occasion::FileDiffers)
 }
 
 /// Such a notice has the page of the whole project.
@@ -130,6 +151,7 @@ fn collect(snapshot: &Snapshot, status: &mut NotifierStatus, now: Timestamp) {
     let since = status.since.clone().or(notifier.creation_timestamp()).map(|time| time.0).unwrap_or_default();
     let (spec, mut selected) = (notifier.spec.clone(), Selection::default());
     (selected.events, selected.stages, selected.upgrade_plans) = (spec.events, spec.stages, spec.upgrade_plans);
+    selected.teams = spec.teams;
     let mut new: Vec<_> = snapshot
         .notices
         .iter()
@@ -153,14 +175,13 @@ fn collect(snapshot: &Snapshot, status: &mut NotifierStatus, now: Timestamp) {
     }
     // People are not asked for what has been decided meanwhile.
     let still_waits = |notice: &Notice| {
-        snapshot
-            .notices
-            .iter()
-            .any(|(_, it)| (it.event, &it.page, &it.time) == (notice.event, &notice.page, &notice.time))
+        snapshot.notices.iter().any(|(_, it)| {
+            // The checks of one step differ only in their titles.
+            (it.event, &it.page, &it.time) == (notice.event, &notice.page, &notice.time)
+                && (it.event != Occasion::NeedsReport || it.title == notice.title)
+        })
     };
-    status.outbox.retain(|it| {
-        notifier.spec.type_ == Receiver::Webhook || it.event != Occasion::NeedsApproval || still_waits(it)
-    });
+    status.outbox.retain(|it| notifier.spec.type_ == Receiver::Webhook || !is_request(it) || still_waits(it));
     // The least urgent go first, and of those the oldest.
     while status.outbox.len() > MAX_OUTBOX
         && let Some(least) = (0..status.outbox.len()).rev().max_by_key(|index| status.outbox[*index].event)

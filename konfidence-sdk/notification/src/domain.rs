@@ -81,8 +81,8 @@ pub struct Snapshot {
     pub(super) notifier: Arc<Notifier>,
     /// All that the objects show, each with its id.
     pub(super) notices: Vec<(String, Notice)>,
-    /// The names of the project's stages, if the Notifier selects by them.
-    pub(super) stages: Vec<String>,
+    /// The name and the team of each of the project's stages, if the Notifier selects by either.
+    pub(super) stages: Vec<(String, String)>,
     pub(super) request: Option<JobAttempt<Response, Unanswered>>,
     /// The content of the Secret, once the check has read it.
     pub(super) address: Result<Address, String>,
@@ -105,7 +105,7 @@ impl Domain for Notifications {
         let Some(notifier) = read.get(key).await?.present().cloned() else { return Ok(None) };
         let (notices, request) =
             (notices::of_project(&read.optional(), &notifier).await?, memory.request.as_ref().map(RetriedJob::attempt));
-        let stages = if notifier.spec.stages.is_empty() {
+        let stages = if notifier.spec.stages.is_empty() && notifier.spec.teams.is_empty() {
             Vec::new()
         } else {
             notices::stages(&read.optional(), key.namespace()).await?

@@ -20,6 +20,8 @@ const MAX_LISTED: usize = 10;
 const MAX_BYTES: usize = 17_000;
 /// What a format adds to a notice at most, besides its page once more in a link.
 const OVERHEAD: usize = 400;
+/// What it adds to a link to the changes.
+const LINK_OVERHEAD: usize = 80;
 /// How long a receiver may take. Standard Webhooks recommends 15 to 30 seconds.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
@@ -27,6 +29,7 @@ const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 pub(super) fn fitting(notices: &[Notice], is_for_people: bool) -> usize {
     let sizes = notices.iter().scan(0, |bytes, notice| {
         *bytes += json!(notice).to_string().len() + notice.page.len().max(notice.pull_request.len()) + OVERHEAD;
+        *bytes += notice.changes.len() * LINK_OVERHEAD;
         (*bytes <= MAX_BYTES).then_some(())
     });
     sizes.take(if is_for_people { MAX_LISTED } else { usize::MAX }).count()
@@ -95,8 +98,13 @@ impl Address {
 
 type Link<'a> = &'a dyn Fn(&Notice) -> Option<String>;
 
-fn label(notice: &Notice) -> &'static str {
-    if notice.event == Occasion::NeedsApproval { "Review" } else { "Open" }
+/// Returns the label and the URL of each link of a notice for people.
+fn links(notice: &Notice, link: Link<'_>) -> Vec<(String, String)> {
+    let label = if notice.event == Occasion::NeedsApproval { "Review" } else { "Open" };
+    let changes = notice.changes.iter().zip(1..).map(|(url, number)| {
+        (if notice.changes.len() == 1 { "Changes".into() } else { format!("Changes {number}") }, url.clone())
+    });
+    link(notice).map(|url| (label.to_owned(), url)).into_iter().chain(changes).collect()
 }
 
 fn footer(project: &str, message: &Message) -> String {
@@ -110,10 +118,9 @@ fn slack(project: &str, message: &Message, link: Link<'_>) -> Value {
     for notice in &message.notices {
         blocks.push(json!({"type": "section", "text": plain(&format!("{}\n{}", notice.title, notice.detail))}));
         // A button would need an app that answers its clicks.
-        let link = link(notice).map(
-            |url| json!({"type": "mrkdwn", "verbatim": true, "text": format!("<{}|{}>", escape(&url), label(notice))}),
-        );
-        blocks.extend(link.map(|link| json!({"type": "context", "elements": [link]})));
+        let element = |(label, url): (String, String)| json!({"type": "mrkdwn", "verbatim": true, "text": format!("<{}|{label}>", escape(&url))});
+        let elements: Vec<_> = links(notice, link).into_iter().map(element).collect();
+        blocks.extend((!elements.is_empty()).then(|| json!({"type": "context", "elements": elements})));
     }
     blocks.push(json!({"type": "context", "elements": [plain(&footer(project, message))]}));
     let summary = message.notices.iter().min_by_key(|notice| notice.event).map(|notice| escape(&notice.title));
@@ -131,7 +138,9 @@ fn teams(project: &str, message: &Message, link: Link<'_>) -> Value {
     for notice in &message.notices {
         body.push(row(&notice.title, "Bolder"));
         body.extend((!notice.detail.is_empty()).then(|| row(&notice.detail, "Default")));
-        body.extend(link(notice).map(|url| json!({"type": "ActionSet", "actions": [{"type": "Action.OpenUrl", "title": label(notice), "url": url}]})));
+        let action = |(label, url): (String, String)| json!({"type": "Action.OpenUrl", "title": label, "url": url});
+        let actions: Vec<_> = links(notice, link).into_iter().map(action).collect();
+        body.extend((!actions.is_empty()).then(|| json!({"type": "ActionSet", "actions": actions})));
     }
     body.push(row(&footer(project, message), "Lighter"));
     let content = json!({"type": "AdaptiveCard", "version": "1.4", "body": body});

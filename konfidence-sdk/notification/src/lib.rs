@@ -10,6 +10,7 @@
 mod decide;
 mod domain;
 mod formats;
+mod ledgers;
 mod notices;
 mod outages;
 mod votes;

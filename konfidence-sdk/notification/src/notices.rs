@@ -7,23 +7,23 @@ use konfidence_sdk_core::condition::cut;
 use konfidence_sdk_core::first_of;
 use konfidence_sdk_core::marks::apps::InGit;
 use konfidence_sdk_core::marks::journal::{Decision, JOURNAL};
-use konfidence_sdk_core::marks::ledger::{AwaitedMerge, Ledger};
+use konfidence_sdk_core::marks::ledger::{AwaitedMerge, running_checks};
 use konfidence_sdk_core::marks::{
     ALLOWANCE, Abort, Marked, REASON, REQUESTED_BY, ROLLBACK, awaits_source, has_application,
 };
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::release::stages::namespace_of;
-use konfidence_sdk_core::release::versions::{Versions, committed_changes, in_words, title};
+use konfidence_sdk_core::release::versions::{committed_changes, in_words, title};
 use konfidence_sdk_core::store::{Index, Key, Object, ObjectStore, Query, StoreError};
 use konfidence_sdk_core::text::OneLine;
 use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::{APPROVED, READY, STALLED, SUCCEEDED};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
-use konfidence_types::git::{GIT_NOT_READ, UNREADY};
+use konfidence_types::git::{FILE_APPLIED, GIT_NOT_READ, UNREADY};
 use konfidence_types::history::{Lift, StageHistory};
 use konfidence_types::notification::Occasion::{
-    Aborted, Failed, NeedsApproval, Overridden, Recovered, RolledBack, Serves,
+    Aborted, Failed, FileDiffers, NeedsApproval, NeedsReport, Overridden, Recovered, RolledBack, Serves,
 };
 use konfidence_types::notification::{Notice, Notifier, Occasion};
 use konfidence_types::pipeline::condition_type::QUEUED;
@@ -37,13 +37,16 @@ use konfidence_types::{
 use kube::ResourceExt;
 use serde_json::json;
 
-use super::decide::names;
+use super::decide::includes;
 use super::domain::{NotificationStore, Read};
+use super::ledgers::Ledgers;
 use super::outages;
 use super::votes::lacks_votes;
 
 /// Maximum length of each text of a notice, in bytes.
 const MAX_TEXT: usize = 500;
+/// Time that a CI job has to apply a merged `konfidence.yaml` before that is news.
+const TIME_TO_APPLY: jiff::SignedDuration = jiff::SignedDuration::from_mins(5);
 
 pub(super) const PROMOTIONS_BY_STATE: Index<VectorPromotion> =
     Index::<VectorPromotion>::new("state", |it| Vec::from_iter(it["status"]["state"].as_str().map(str::to_owned)))
@@ -59,14 +62,16 @@ struct Subject<'a> {
     page: String,
     /// The URL of a pull request that waits for its merge.
     pull_request: &'a str,
+    /// The links to the source changes of its vector.
+    changes: Vec<String>,
 }
 
 #[derive(Default)]
 struct Notices {
     project: String,
     templates: Vec<Arc<VectorTemplate>>,
-    /// By Stage, for those that are released through git.
-    ledgers: BTreeMap<String, Ledger>,
+    stages: BTreeMap<String, Arc<Stage>>,
+    ledgers: Ledgers,
     found: Vec<(String, Notice)>,
 }
 
@@ -94,10 +99,13 @@ where
 pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<Vec<(String, Notice)>, StoreError> {
     let project = &*notifier.namespace().unwrap_or_default();
     let stages = named_stages(read, project).await?;
-    let ledgers = stages.iter().map(|(name, stage)| (name.clone(), Ledger::of(&**stage)));
-    let ledgers = ledgers.filter(|(_, ledger)| !ledger.entries.is_empty()).collect();
-    let mut notices =
-        Notices { project: project.into(), templates: all(read, project).await?, ledgers, found: Vec::new() };
+    let mut notices = Notices {
+        project: project.into(),
+        templates: all(read, project).await?,
+        ledgers: Ledgers::of(&stages),
+        stages: stages.clone(),
+        found: Vec::new(),
+    };
     let (histories, policies) = (all::<StageHistory>(read, project).await?, policies(read, project).await?);
     for history in &histories {
         notices.of_history(history);
@@ -105,7 +113,9 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
     let records = all::<GateRecord>(read, project).await?;
     for state in ["Waiting", "Failed"] {
         for promotion in read.list(&Query::within(project).by(PROMOTIONS_BY_STATE, state)).await?.items {
-            notices.of_promotion(&promotion, lacks_votes(&promotion, &policies, &records), &histories);
+            let stage = stages.get(&format!("{}/{}", promotion.spec.target.landscape, promotion.spec.target.name));
+            let lacks_votes = stage.is_some_and(|stage| lacks_votes(&promotion, stage, &policies, &records));
+            notices.of_promotion(&promotion, lacks_votes, &histories);
         }
     }
 
@@ -114,9 +124,11 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         notices.of_application(name, stage);
         notices.of_stage(name, stage);
         notices.of_pull_request(name, stage);
+        notices.of_reports(name, stage);
     }
     notices.of_repositories(notifier);
     for template in notices.templates.clone() {
+        notices.of_file(&template);
         notices.if_stalled(
             &*template,
             template.status.as_ref().map_or(&[], |it| &it.conditions),
@@ -126,11 +138,11 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
     }
     for policy in &policies {
         // It closes its Stages, so it is news for a Notifier that selects one of them.
-        let closed = stages.iter().map(|(name, _)| name).find(|stage| {
-            stage.split_once('/').is_some_and(|(landscape, name)| policy.spec.target.covers(landscape, name))
-                && notifier.spec.stages.iter().any(|entry| names(entry, stage))
+        let closed = stages.iter().find(|(name, stage)| {
+            name.split_once('/').is_some_and(|(landscape, _)| policy.spec.target.selects(landscape, stage))
+                && notices.is_singled_out(notifier, name)
         });
-        notices.if_stalled(&**policy, policy.conditions(), closed.map_or("", String::as_str), "stages");
+        notices.if_stalled(&**policy, policy.conditions(), closed.map_or("", |(name, _)| name), "stages");
     }
     notices.of_pipelines(read, &histories).await?;
     let plans = &notifier.spec.upgrade_plans;
@@ -154,16 +166,17 @@ async fn policies(read: &Read<'_>, project: &str) -> Result<Vec<Arc<StagePolicy>
     Ok(listed.items.into_iter().chain(reduced).collect())
 }
 
-/// Returns the Stages and Orders of a project, named as notices name them.
-pub(super) async fn stages(read: &Read<'_>, project: &str) -> Result<Vec<String>, StoreError> {
-    let mut names: Vec<_> =
-        all::<Order>(read, project).await?.iter().map(|it| format!("Order/{}", it.name_any())).collect();
-    names.extend(named_stages(read, project).await?.into_iter().map(|(name, _)| name));
+/// Returns the Stages and Orders of a project, named as notices name them, each with its team or an empty text.
+pub(super) async fn stages(read: &Read<'_>, project: &str) -> Result<Vec<(String, String)>, StoreError> {
+    let orders = all::<Order>(read, project).await?;
+    let mut names: Vec<_> = orders.iter().map(|it| (format!("Order/{}", it.name_any()), String::new())).collect();
+    let stages = named_stages(read, project).await?.into_iter();
+    names.extend(stages.map(|(name, stage)| (name, stage.team().unwrap_or_default().to_owned())));
     Ok(names)
 }
 
-async fn named_stages(read: &Read<'_>, project: &str) -> Result<Vec<(String, Arc<Stage>)>, StoreError> {
-    let mut named = Vec::new();
+async fn named_stages(read: &Read<'_>, project: &str) -> Result<BTreeMap<String, Arc<Stage>>, StoreError> {
+    let mut named = BTreeMap::new();
     for landscape in all::<Landscape>(read, project).await? {
         let Some(namespace) = namespace_of(read, project, &landscape.name_any()).await? else { continue };
         let stages = all::<Stage>(read, &namespace).await?.into_iter();
@@ -180,9 +193,13 @@ impl Notices {
             (Notice::default(), |text: &str| cut(&OneLine(text).to_string(), MAX_TEXT).to_owned());
         (notice.event, notice.time, notice.stage, notice.page) =
             (event, Some(time.clone()), subject.stage.into(), subject.page.clone());
-        notice.pull_request = subject.pull_request.into();
+        (notice.pull_request, notice.team) = (subject.pull_request.into(), self.team_of(subject.stage).into());
+        if matches!(event, NeedsApproval | Serves | RolledBack) {
+            notice.changes.clone_from(&subject.changes);
+        }
         // Only here, because a title may be a part of the notice's identity.
         let title = self
+            .ledgers
             .name(subject.stage, subject.vector)
             .map_or(title.into(), |name| title.replace(version(subject.vector), &name));
         let detail = in_words(detail, &|vector| self.ledgers.get(subject.stage)?.name(vector));
@@ -190,16 +207,14 @@ impl Notices {
         self.found.push((fnv(&format!("{} {event:?} {}", subject.identity, time.0), 13), notice));
     }
 
-    fn versions(&self, vector: &str) -> Option<Versions> {
-        Some(vector)
-            .filter(|vector| !vector.is_empty())
-            .and_then(|vector| self.ledgers.values().find_map(|ledger| ledger.versions(vector)))
+    fn team_of(&self, stage: &str) -> &str {
+        self.stages.get(stage).and_then(|stage| stage.team()).unwrap_or_default()
     }
 
-    /// Names a vector by what it changes in a Stage that is released through git (V40).
-    fn name(&self, stage: &str, vector: &str) -> Option<String> {
-        let ledger = self.ledgers.get(stage)?;
-        ledger.name(vector).or_else(|| title(&committed_changes(&ledger.present()?, &self.versions(vector)?)))
+    /// Returns whether `notifier` selects only some stages, and among them `stage`.
+    fn is_singled_out(&self, notifier: &Notifier, stage: &str) -> bool {
+        let (stages, teams) = (&*notifier.spec.stages, &*notifier.spec.teams);
+        !(stages.is_empty() && teams.is_empty()) && includes((stages, teams), stage, self.team_of(stage))
     }
 
     fn in_stage<'a>(&self, object: &impl Object, stage: &'a str, vector: &'a str) -> Subject<'a> {
@@ -216,7 +231,7 @@ impl Notices {
 
     /// Says what a vector replaces, with the components if its template still knows them.
     fn change(&self, from: &str, to: &str) -> String {
-        if let Some((from, to)) = self.versions(from).zip(self.versions(to)) {
+        if let Some((from, to)) = self.ledgers.versions(from).zip(self.ledgers.versions(to)) {
             return format!("It changes {}.", title(&committed_changes(&from, &to)).unwrap_or("no version".into()));
         }
         let statuses = self
@@ -244,10 +259,11 @@ impl Notices {
         for release in &history.spec.releases {
             let (mut subject, version) = (self.in_stage(history, stage, &release.vector), version(&release.vector));
             subject.identity = format!("{stage} {} {}", release.promotion, release.vector);
+            subject.changes = self.ledgers.links(stage, [&release.previous, &release.vector], release.rollback);
             let detail =
                 with_request(&self.change(&release.previous, &release.vector), &release.requested_by, &release.reason);
             // Through git, a rollback is only a request at first. The notice that the Stage serves its version follows.
-            let verb = if self.ledgers.contains_key(stage) { "is about to be" } else { "is" };
+            let verb = if self.ledgers.get(stage).is_some() { "is about to be" } else { "is" };
             let title = format!("{stage} {verb} rolled back to {version}");
             self.add(&subject, RolledBack, release.promoted_at.as_ref().filter(|_| release.rollback), &title, &detail);
             self.add(&subject, Serves, release.served_at.as_ref(), &format!("{stage} serves {version}"), &detail);
@@ -288,6 +304,8 @@ impl Notices {
             None if awaits_source(promotion) => {}
             None if condition(conditions, APPROVED).is_some_and(|it| it.status == "False") || lacks_votes => {
                 subject.page = format!("{}?dialog=approve&of={}", subject.page, promotion.name_any());
+                let present = self.ledgers.present(&stage);
+                subject.changes = self.ledgers.links(&stage, [present, &spec.vector], promotion.has(&ROLLBACK));
                 let [by, reason] =
                     [promotion.value(&REQUESTED_BY), promotion.value(&ROLLBACK).or(promotion.value(&REASON))]
                         .map(Option::unwrap_or_default);
@@ -402,8 +420,9 @@ impl Notices {
     fn of_pull_request(&mut self, name: &str, stage: &Stage) {
         let Some(ledger) = self.ledgers.get(name) else { return };
         let Some(AwaitedMerge { link, vector, goes_back, due }) = ledger.awaited_merge.clone() else { return };
-        let present = ledger.entries.first().map_or("", |entry| &entry.vector);
-        let change = self.change(present, &vector);
+        let present = self.ledgers.present(name);
+        let (change, changes) =
+            (self.change(present, &vector), self.ledgers.links(name, [present, &vector], goes_back));
         let (title, detail) = if goes_back {
             (
                 format!("{name} is not rolled back to {} until its pull request is merged", version(&vector)),
@@ -417,8 +436,35 @@ impl Notices {
         };
         let is_page = link.starts_with("https://") || link.starts_with("http://");
         let pull_request = if is_page { &*link } else { "" };
-        let subject = Subject { identity: link.clone(), pull_request, ..self.in_stage(stage, name, &vector) };
+        let subject = Subject { identity: link.clone(), pull_request, changes, ..self.in_stage(stage, name, &vector) };
         self.add(&subject, NeedsApproval, Some(&Time(due)), &title, &detail);
+    }
+
+    /// Asks for the result of each check `reported` that waits (N21).
+    fn of_reports(&mut self, name: &str, stage: &Stage) {
+        let Some(running) = running_checks(stage) else { return };
+        let (vector, since) = (&*stage.spec.vector, running.since.map(Time));
+        for check in &running.awaited_reports {
+            let identity = format!("{name} {} {check}", running.attempt);
+            let subject = Subject { identity, ..self.in_stage(stage, name, vector) };
+            let title = format!("{} needs a report for the check {check} in {name}", version(vector));
+            let detail = format!(
+                "After the tests, run `konfidence report stage/{name} {check} passed --vector {vector} -n {}`, or the \
+                 same with `failed`.",
+                self.project
+            );
+            self.add(&subject, NeedsReport, since.as_ref(), &title, &detail);
+        }
+    }
+
+    /// Says that nobody has applied the `konfidence.yaml` of the project's branch (N22).
+    fn of_file(&mut self, template: &VectorTemplate) {
+        let applied = template.status.as_ref().and_then(|status| condition(&status.conditions, FILE_APPLIED));
+        let Some(differs) = applied.filter(|applied| applied.status == "False") else { return };
+        let subject = Subject { page: format!("/p/{}/versions", self.project), ..self.in_stage(template, "", "") };
+        let due = Time(konfidence_sdk_core::clock::after(differs.last_transition_time.0, TIME_TO_APPLY));
+        let title = format!("The konfidence.yaml of {} is not applied", self.project);
+        self.add(&subject, FileDiffers, Some(&due), &title, &differs.message);
     }
 
     fn of_repositories(&mut self, notifier: &Notifier) {
@@ -429,7 +475,7 @@ impl Notices {
             by_repository.entry(&outage.repository).or_default().push((&**name, outage));
         }
         for (outage, stages) in by_repository.into_values().filter_map(outages::last) {
-            let selected = stages.iter().find(|stage| notifier.spec.stages.iter().any(|entry| names(entry, stage)));
+            let selected = stages.iter().find(|stage| self.is_singled_out(notifier, stage));
             let (stage, repository) = (selected.copied().unwrap_or_default(), &outage.repository);
             let subject = Subject {
                 identity: repository.clone(),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::outgoing::{Request, Response};
+use konfidence_types::VectorTemplate;
 use konfidence_types::notification::Notifier;
 use konfidence_types::upgrade::UpgradeRun;
 
@@ -226,5 +227,104 @@ fn n1_a_promotion_with_all_its_votes_calls_nobody() {
         world.down.clear();
         world.wait(60);
         assert_eq!(world.sent().len(), calls);
+    }
+}
+
+fn give_to(world: &mut World, stage: &str, team: &str) {
+    world.write::<Stage>(stage, json!({"metadata": {"labels": {"konfidence.cloud/team": team}}}));
+}
+
+#[test]
+fn n20_a_notifier_of_a_team_hears_only_of_its_stages() {
+    for (selection, expected) in [
+        ("teams: [payments]", &["eu/prod serves menu:2", "StagePolicy odd has failed"][..]),
+        ("teams: [docs]", &["eu/test serves menu:2"]),
+        ("teams: [payments], stages: [test]", &[]),
+    ] {
+        let mut world = World::with("");
+        give_to(&mut world, "prod", "payments");
+        give_to(&mut world, "test", "docs");
+        add_notifier(&mut world, &format!("type: Webhook, {selection}"));
+        for stage in ["test", "prod"] {
+            world.publish(stage, 2);
+        }
+        world.policy("odd", "gates: [{name: a, moonPhase: full}]");
+        world.wait(60);
+        assert_eq!(titles(&world.sent()), expected, "{selection}");
+    }
+    let world = notifying("", "type: Slack, teams: [paymnets]");
+    assert_has(&world.condition::<Notifier>("chat", "StagesFound"), "no Stage belongs to paymnets in spec.teams");
+}
+
+#[test]
+fn n20_the_votes_that_another_team_needs_call_nobody() {
+    for (team, calls) in [("payments", 1), ("docs", 0)] {
+        let mut world = notifying("gates: [{name: sale, freeze: {}}]", "type: Webhook, events: [NeedsApproval]");
+        give_to(&mut world, "prod", team);
+        world.policy("votes", "target: {team: payments}, gates: [{name: vote, approvals: {required: 1}}]");
+        world.publish("prod", 2);
+        world.wait(60);
+        assert_eq!(world.sent().len(), calls, "{team}");
+    }
+}
+
+#[test]
+fn n21_a_check_that_waits_for_its_report_is_announced_once_for_each_attempt() {
+    let policy = "rollout: {checks: [{name: e2e, reported: {users: [ci]}}], steps: [{traffic: 10, checks: [e2e]}]}";
+    let mut world = notifying(policy, "type: Webhook, events: [NeedsReport]");
+    world.publish("prod", 2);
+    for _ in 0..2 {
+        world.wait(60);
+        world.restart();
+        world.wait(60);
+        let sent = world.sent();
+        assert_eq!(titles(&sent), ["menu:2 needs a report for the check e2e in eu/prod"]);
+        let command = format!("`konfidence report stage/eu/prod e2e passed --vector {} -n bakery`", vector(2));
+        assert_has(sent[0].body.as_ref().unwrap(), &command);
+        world.abort().unwrap();
+        world.wait(60);
+        assert!(world.sent().is_empty());
+        world.retry().unwrap();
+    }
+}
+
+#[test]
+fn n22_a_file_that_stays_unapplied_is_announced_once() {
+    for (selection, lasts, calls) in
+        [("", 290, 0), ("", HOUR, 1), (", teams: [docs]", HOUR, 0), (", teams: [docs], events: [FileDiffers]", HOUR, 1)]
+    {
+        let mut world = notifying("", &format!("type: Webhook{selection}"));
+        for (status, time) in [("False", lasts), ("True", HOUR)] {
+            let since = world.clock.now();
+            let applied = json!({"type": "FileApplied", "status": status, "reason": "Any", "message": "", "lastTransitionTime": since});
+            let spec = json!({"uploadTarget": "git//versions", "components": [{"name": "git//versions"}]});
+            world.write::<VectorTemplate>("git", json!({"spec": spec, "status": {"conditions": [applied]}}));
+            world.wait(time);
+        }
+        assert_eq!(titles(&world.sent()), ["The konfidence.yaml of bakery is not applied"; 1][..calls], "{selection}");
+    }
+}
+
+#[test]
+fn n23_a_chat_message_links_to_the_source_changes_from_the_older_version_to_the_newer() {
+    let url = "https://git.example/web/compare/1a2b3c4...5d6e7f8";
+    let [old, new] = ["sha-1a2b3c4", "sha-5d6e7f8"].map(|tag| format!("git//versions:web={tag}"));
+    for (receiver, present, wanted, expected) in [
+        ("Slack", &old, &new, format!("<{url}|Changes>")),
+        ("Slack", &new, &old, format!("<{url}|Changes>")),
+        ("Teams", &old, &new, format!(r#""url":"{url}""#)),
+        ("Webhook", &old, &new, format!(r#""changes":["{url}"]"#)),
+    ] {
+        let mut world = notifying("", &format!("type: {receiver}, events: [NeedsApproval]"));
+        let (link, due) = ("https://git.example/deploy/pulls/7", world.clock.now());
+        let ledger = json!({
+            "entries": [{"vector": present}],
+            "awaitedMerge": {"link": link, "vector": wanted, "goesBack": *wanted == old, "due": due},
+            "changesUrl": "https://git.example/{component}/compare/{fromCommit}...{toCommit}",
+        });
+        let annotations = json!({"konfidence.cloud/versions": ledger.to_string()});
+        world.write::<Stage>("prod", json!({"metadata": {"annotations": annotations}}));
+        world.wait(60);
+        assert_has(world.sent()[0].body.as_ref().unwrap(), &expected);
     }
 }
