@@ -16,7 +16,8 @@ function onInput(event) {
   const field = event.target;
   if (field instanceof HTMLInputElement) tieSoak(field);
   if (!(field instanceof HTMLInputElement) || !field.form?.hasAttribute("data-instant")) return;
-  const url = new URL(`?${new URLSearchParams({ [field.name]: field.value })}`, field.form.action);
+  const fields = Array.from(field.form.querySelectorAll("input"), ({ name, value }) => [name, value]);
+  const url = new URL(`?${new URLSearchParams(fields)}`, field.form.action);
   clearTimeout(typingTimer);
   typingTimer = setTimeout(() => open(url.href, location.pathname === url.pathname), 200);
 }

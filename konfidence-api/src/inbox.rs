@@ -18,7 +18,7 @@ use konfidence_sdk_core::policy::is_emergency_stop;
 use konfidence_sdk_core::promotion::awaits_clearance;
 use konfidence_sdk_pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
 
-use crate::act::{Action, Operation, StageOperation};
+use crate::act::{Action, Extent, Operation, StageOperation};
 use crate::problem::Answer;
 use crate::read::{
     self, Area, Board, Call, Flow, app_page, count, encode, gates, pipelines, stage_title, visible, voter,
@@ -54,6 +54,22 @@ impl Decision {
 
     pub(crate) fn is_rollback(&self) -> bool {
         matches!(self, Self::Promotion(_, promotion) | Self::Rollback(_, promotion, _) if promotion.has(&ROLLBACK))
+    }
+
+    /// Returns whether it is about one of `apps`, which are the projects and the names of the apps of `team`.
+    pub(crate) fn concerns(&self, team: &str, apps: &BTreeSet<(String, String)>) -> bool {
+        let project = self.subject().1;
+        let has = |app: &str| apps.contains(&(project.to_owned(), app.to_owned()));
+        match self {
+            Self::Promotion(_, promotion) | Self::Rollback(_, promotion, _) => has(&promotion.spec.target.name),
+            Self::Step(stage, ..) => has(&stage.name),
+            Self::Freeze(policy, stage) => match Extent::of(&policy.spec.target) {
+                Extent::Stage => has(&stage.name_any()),
+                Extent::Team(frozen) => frozen == team,
+                Extent::Landscape => apps.iter().any(|(own, _)| own == project),
+            },
+            Self::Open(_) | Self::Group(..) => false,
+        }
     }
 
     /// Returns kind, project and name of the object that is decided on.
@@ -115,8 +131,7 @@ impl Decision {
             }
             Self::Freeze(policy, stage) => {
                 let target = &policy.spec.target;
-                let query =
-                    format!("dialog=unfreeze&in={}", if target.stages.is_empty() { "landscape" } else { "stage" });
+                let query = format!("dialog=unfreeze&in={}", Extent::of(target).parameter());
                 of_stage(&target.landscape, &stage.name_any(), is_of_app(stage), query)
             }
             Self::Step(stage, ..) => format!("/p/{project}/stages/{stage}?dialog=continue"),
@@ -237,16 +252,16 @@ async fn held_rollback(call: &Call, flow: &Arc<Flow>) -> Answer<Option<Decision>
 /// Returns the emergency stops of a project, if the user may end them.
 async fn freezes(call: &Call, project: &str) -> Answer<Vec<Decision>> {
     let mut stops = visible::<StagePolicy>(call, project).await?;
-    // A Stage's page ends its own stop, and that of its Landscape.
+    // A Stage's page ends its own stop, and those of its team and its Landscape.
     stops.retain(|policy| is_emergency_stop(policy, call.now()) && policy.spec.target.stages.len() <= 1);
-    let unfreeze = Action::new(StageOperation::Unfreeze { whole_landscape: false }.within(""), project, "");
+    let unfreeze = Action::new(StageOperation::Unfreeze(Extent::Stage).within(""), project, "");
     if stops.is_empty() || unfreeze.lacking(call).await?.is_some() {
         return Ok(Vec::new());
     }
     let mut stages = read::stages(call, project).await?.unwrap_or_default();
     stages.sort_by_key(|placed| is_read_only(&placed.stage));
     let decision = |policy: Arc<StagePolicy>| {
-        let covered = stages.iter().find(|it| policy.spec.target.covers(&it.landscape, &it.stage.name_any()))?;
+        let covered = stages.iter().find(|it| policy.spec.target.selects(&it.landscape, &it.stage))?;
         Some(Decision::Freeze(policy, covered.stage.clone()))
     };
     Ok(stops.into_iter().filter_map(decision).collect())

@@ -39,7 +39,7 @@ pub(crate) use self::operation::Operation;
 pub(crate) use self::orders::{Edit, Stage, Upstream};
 pub(crate) use self::outcome::{Done, Explanation, Rehearsed};
 use self::perform::Performer;
-pub(crate) use self::stages::StageOperation;
+pub(crate) use self::stages::{Extent, StageOperation};
 use self::store::Acting;
 use crate::auth::{Right, User};
 use crate::http::BASE;

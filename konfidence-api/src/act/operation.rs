@@ -224,7 +224,7 @@ impl Operation {
                 | Self::SuspendFlow(false)
                 | Self::Stage(
                     _,
-                    StageOperation::Unfreeze { .. } | StageOperation::Continue { .. } | StageOperation::Retry { .. }
+                    StageOperation::Unfreeze(_) | StageOperation::Continue { .. } | StageOperation::Retry { .. }
                 )
         )
     }

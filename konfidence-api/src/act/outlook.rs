@@ -9,8 +9,9 @@ use konfidence_sdk::project::{Place, Project, ProjectError};
 use konfidence_sdk::types::policy::StagePolicy;
 use serde_json::Value;
 
-use super::Done;
 use super::perform::Performer;
+use super::{Done, Extent};
+use crate::read::stage_title;
 
 /// What an operation has acted on.
 #[derive(Clone, Copy)]
@@ -18,7 +19,7 @@ pub(super) enum Subject<'a> {
     Promotion(&'a str),
     Flow(&'a str),
     /// The Stages of a freeze that has ended.
-    Unfrozen(&'a StagePolicy, &'a str, Option<&'a str>),
+    Unfrozen(&'a StagePolicy, Place<'a>, &'a Extent),
     Rollout(Place<'a>),
     /// A rollout that was paused or aborted.
     Stopped(Place<'a>),
@@ -34,10 +35,20 @@ impl Performer<'_> {
         let outlook = match subject {
             Subject::Promotion(name) => project.outlook(name).await,
             Subject::Flow(name) => project.outlook_of_flow(name).await,
-            Subject::Unfrozen(policy, landscape, name) => project
-                .outlook_of_stages(landscape, name)
-                .await
-                .map(|released| unfrozen(policy, landscape, name, released)),
+            Subject::Unfrozen(policy, Place { landscape, name }, extent) => {
+                let (place, released) = match extent {
+                    Extent::Stage => {
+                        (stage_title(landscape, name), project.outlook_of_stages(landscape, Some(name)).await)
+                    }
+                    Extent::Team(team) => {
+                        (format!("team {team} in {landscape}"), project.outlook_of_team(landscape, team).await)
+                    }
+                    Extent::Landscape => {
+                        (format!("{landscape} as a whole"), project.outlook_of_stages(landscape, None).await)
+                    }
+                };
+                released.map(|released| unfrozen(policy, &place, released))
+            }
             Subject::Rollout(place) => project.outlook_of_rollout(place).await,
             Subject::Stopped(place) => {
                 let outlook = project.outlook_of_rollout(place).await;
@@ -55,10 +66,8 @@ impl Performer<'_> {
 }
 
 /// Names the freeze of `policy` before the releases that its end lets go.
-fn unfrozen(policy: &StagePolicy, landscape: &str, name: Option<&str>, released: Vec<Fact>) -> Vec<Fact> {
+fn unfrozen(policy: &StagePolicy, place: &str, released: Vec<Fact>) -> Vec<Fact> {
     let reason = policy.spec.gates.first().and_then(|gate| gate.freeze.as_ref()).map_or("", |freeze| &freeze.reason);
-    let place =
-        name.map_or_else(|| format!("{landscape} as a whole"), |name| crate::read::stage_title(landscape, name));
     let (id, text) = (format!("{} {reason}", policy.name_any()), format!("{place} loses this freeze: {reason}"));
     let is_quiet = released.iter().all(|fact| fact.topic != "start");
     let quiet = is_quiet.then(|| effect("note", FactState::Note, "quiet", "no release starts now"));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::{Endorsed, Place, Project, ProjectError, Request};
-use konfidence_sdk::types::policy::{Author, GateRecord, StagePolicy};
+use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
 use serde_json::Value;
 
@@ -15,14 +15,40 @@ use super::store::Acting;
 use crate::auth::{Resource, Right};
 use crate::read::flow_tag;
 
+/// Which of the freezes of a Stage is meant. The narrowest comes first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Extent {
+    Stage,
+    /// That of this team's apps in the Stage's Landscape.
+    Team(String),
+    Landscape,
+}
+
+impl Extent {
+    pub(crate) fn of(target: &PolicyTarget) -> Self {
+        match &target.team {
+            _ if !target.stages.is_empty() => Self::Stage,
+            Some(team) => Self::Team(team.clone()),
+            None => Self::Landscape,
+        }
+    }
+
+    /// Returns the value of a dialog's parameter `in`.
+    pub(crate) fn parameter(&self) -> &'static str {
+        match self {
+            Self::Stage => "stage",
+            Self::Team(_) => "team",
+            Self::Landscape => "landscape",
+        }
+    }
+}
+
 pub(crate) enum StageOperation {
     Freeze {
         reason: String,
         whole_landscape: bool,
     },
-    Unfreeze {
-        whole_landscape: bool,
-    },
+    Unfreeze(Extent),
     Override {
         promotion: Option<String>,
         vector: Option<String>,
@@ -66,7 +92,7 @@ impl StageOperation {
     pub(super) fn route(&self) -> &'static str {
         match self {
             Self::Freeze { .. } => "/projects/{project}/stages/{landscape}/{name}/freeze",
-            Self::Unfreeze { .. } => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
+            Self::Unfreeze(_) => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
             Self::Override { .. } => "/projects/{project}/stages/{landscape}/{name}/override",
             Self::Report { .. } => "/projects/{project}/stages/{landscape}/{name}/report",
             Self::Pause { .. } => "/projects/{project}/stages/{landscape}/{name}/pause",
@@ -81,7 +107,7 @@ impl StageOperation {
         let (policies, promotions) = (Resource::of::<StagePolicy>(), Resource::of::<VectorPromotion>());
         let (record, patch) = (Resource::of::<GateRecord>().right("create"), Resource::of::<Stage>().right("patch"));
         match self {
-            Self::Freeze { .. } | Self::Unfreeze { .. } => vec![policies.right("create"), policies.right("patch")],
+            Self::Freeze { .. } | Self::Unfreeze(_) => vec![policies.right("create"), policies.right("patch")],
             Self::Override { .. } => vec![policies.right("override"), record],
             Self::Report { .. } => vec![record],
             Self::Pause { .. } | Self::Continue { .. } => vec![promotions.right("approve"), record],
@@ -192,15 +218,16 @@ impl Performer<'_> {
             StageOperation::Freeze { reason, .. } => {
                 return Ok(recorded(project.freeze(place, &self.request(reason)).await?));
             }
-            StageOperation::Unfreeze { whole_landscape } => {
+            StageOperation::Unfreeze(extent) => {
                 // The effects name the releases, so the warnings need not.
-                let (request, name) = (self.request("").prediction(true), (!whole_landscape).then_some(place.name));
-                let ended = match name {
-                    Some(_) => project.unfreeze(place, &request).await?,
-                    None => project.unfreeze_landscape(landscape, &request).await?,
+                let request = self.request("").prediction(true);
+                let ended = match extent {
+                    Extent::Stage => project.unfreeze(place, &request).await?,
+                    Extent::Team(team) => project.unfreeze_team(landscape, team, &request).await?,
+                    Extent::Landscape => project.unfreeze_landscape(landscape, &request).await?,
                 };
                 let policy = ended.object.clone();
-                return Ok(self.foresee(recorded(ended), Subject::Unfrozen(&policy, landscape, name), &[]).await);
+                return Ok(self.foresee(recorded(ended), Subject::Unfrozen(&policy, place, extent), &[]).await);
             }
             StageOperation::Override { promotion, vector, gates, reason, duration } => {
                 let request = duration.iter().copied().fold(about(vector, reason), Request::lasting);

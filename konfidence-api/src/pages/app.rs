@@ -11,11 +11,11 @@ use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
 
 use super::apps::{self, Decisions};
-use super::parts::{BLOCKED, card, heading, nothing};
+use super::parts::{BLOCKED, card, nothing, title};
 use super::text::{at, sentence};
 use super::{Page, app_actions, timeline};
 use crate::problem::{Answer, Problem};
-use crate::read::{Call, histories};
+use crate::read::{Call, encode, histories};
 use crate::versions;
 
 /// Maximum number of releases that are listed, over all stages.
@@ -36,8 +36,12 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     }
     let may_see_candidates = call.may_list::<VectorPromotion>(&call.project).await?;
     let releases = releases(call, &table.stages).await?;
+    let team = html! { @if let Some(team) = stages.iter().find_map(|placed| placed.stage.team()) {
+        a.text href={ "/p/" (encode(&call.project)) "/versions?team=" (encode(team)) } { "Team " (team) }
+    } };
+    let lead = html! { "What runs in each stage. An arrow leads to a version that is not there yet." };
     let main = html! {
-        (heading(&call.name, "What runs in each stage. An arrow leads to a version that is not there yet."))
+        (title(&call.name, None, &lead, &team))
         div.stages { @for stage in cards { (stage) } }
         (card("What waits, and why", "", &waits(&table, may_see_candidates)))
         (card("Recent releases", "", &releases))

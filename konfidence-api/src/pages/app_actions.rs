@@ -15,7 +15,7 @@ use super::dialog::Dialog;
 use super::parts::{Opener, here};
 use super::stage_dialogs::{self, action, any_freeze, any_override, any_rollback, steering};
 use super::{apps, flow_dialogs};
-use crate::act::{Action, Operation, StageOperation};
+use crate::act::{Action, Extent, Operation, StageOperation};
 use crate::problem::Answer;
 use crate::read::{self, Area, Call, Flow};
 
@@ -35,14 +35,9 @@ pub(super) async fn buttons(call: &Call, stage: &LandscapeStage) -> Answer<Vec<M
     let freezes = gates.as_ref().map(stage_dialogs::freezes).unwrap_or_default();
     let mut offers = vec![("Roll back", "rollback", "", any_rollback(&stage.stage))];
     if let Some(first) = freezes.first() {
-        offers.push((
-            "Unfreeze",
-            "unfreeze",
-            first,
-            StageOperation::Unfreeze { whole_landscape: *first == "landscape" },
-        ));
+        offers.push(("Unfreeze", "unfreeze", first.parameter(), StageOperation::Unfreeze(first.clone())));
     }
-    if call.service.serves(Area::Policy) && !freezes.contains(&"stage") {
+    if call.service.serves(Area::Policy) && !freezes.contains(&Extent::Stage) {
         offers.push(("Freeze", "freeze", "", any_freeze(false)));
     }
     if let Some(rollout) = gates.as_ref().and_then(|gates| gates.rollout.as_ref()) {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::project::versions::internal::hide_settled_apps;
+use konfidence_sdk::project::versions::internal::{hide_settled_apps, of_file};
 use konfidence_sdk::project::versions::{Cell, Next, Note, Review, Row, State, VersionTable};
 use konfidence_sdk::store::Key;
-use konfidence_sdk::types::{SourceRef, VectorPromotion};
+use konfidence_sdk::types::{SourceRef, VectorPromotion, VectorTemplate};
 use konfidence_sdk_core::release::versions::{abbreviated, tag};
 use konfidence_sdk_git::project::internal::LandscapeStage;
 use maud::{Markup, html};
@@ -14,10 +14,11 @@ use maud::{Markup, html};
 use super::dialog::Dialog;
 use super::links::end_link;
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED, WAITING, card, here, nothing, paged, title};
+use super::teams::Teams;
 use super::text::{capital, plural, sentence};
 use super::{Page, flow_dialogs, reviews};
 use crate::problem::Answer;
-use crate::read::{Call, Flow, app_page};
+use crate::read::{Call, Flow, app_page, visible};
 use crate::versions;
 
 /// Maximum number of notes on a page.
@@ -26,8 +27,16 @@ const MAX_NOTES: usize = 50;
 /// By the names of their promotions.
 pub(super) type Decisions<'a> = BTreeMap<&'a str, &'a Review>;
 
-pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page> {
+pub(super) async fn page(call: &Call, mut stages: Vec<LandscapeStage>) -> Answer<Page> {
+    let mut teams = Teams::default();
+    teams.add(&call.project, stages.iter().map(|placed| &*placed.stage));
+    if let Some((_, apps)) = teams.chosen(call) {
+        stages.retain(|placed| apps.contains(&(call.project.clone(), placed.stage.name_any())));
+    }
+    let stages = &*stages;
     let mut table = versions::table(call, stages).await?;
+    let unapplied = visible::<VectorTemplate>(call, &call.project).await?.iter().find_map(|template| of_file(template));
+    table.notes.retain(|note| Some(note) != unapplied.as_ref());
     let is_frozen =
         |column: usize| table.rows.iter().filter_map(|row| row.cells[column].as_ref()).all(|cell| cell.is_frozen);
     let frozen_columns: Vec<_> = (0..table.stages.len()).map(is_frozen).collect();
@@ -66,7 +75,13 @@ pub(super) async fn page(call: &Call, stages: &[LandscapeStage]) -> Answer<Page>
     };
     let main = html! {
         (title("Versions", None, &html! { (lead) }, &review_all))
+        @if let Some(note) = &unapplied { div.callout.blocked role="status" data-key="file" {
+            (BLOCKED.shape())
+            div { div.lead { "The file in git is not applied." } div { (sentence(&note.text)) } }
+        } }
+        (teams.choice(call))
         form.row.filter action=(call.path) data-instant {
+            @if let Some((team, _)) = teams.chosen(call) { input type="hidden" name="team" value=(team); }
             input name="filter" aria-label="Filter by app, version or state" placeholder="Filter by app, version or state" value=(call.parameter("filter"));
         }
         section.card aria-label="Versions" {

@@ -12,8 +12,10 @@ use maud::{Markup, html};
 use super::icons::icon;
 use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
+use super::teams::Teams;
 use super::text::{Marks, capital, ends, plural, sentence, since};
 use super::{Page, apps, differences, origins, reviews};
+use crate::act::Extent;
 use crate::inbox::{self, Decision};
 use crate::problem::Answer;
 use crate::read::{self, Call, Failure, Hit};
@@ -26,9 +28,17 @@ const MAX_COMPARED: usize = 20;
 pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let projects = read::projects(call).await?;
     let mut decisions = inbox::newest(call, &projects).await?;
+    let mut failures = read::failures(call, &projects).await?;
+    let mut teams = Teams::default();
+    for project in &projects {
+        teams.add(project, read::stages_of_teams(call, project).await?.iter().map(|stage| &**stage));
+    }
+    if let Some((team, apps)) = teams.chosen(call) {
+        decisions.retain(|decision| decision.concerns(team, apps));
+        failures.retain(|failure| apps.contains(&(failure.project.clone(), failure.app.clone())));
+    }
     decisions.sort_by_cached_key(|decision| (!decision.is_rollback(), decision.order()));
     let (shown, pager) = paged(call, &decisions);
-    let failures = read::failures(call, &projects).await?;
     let listed = &failures[..failures.len().min(MAX_FAILURES)];
     let mut wordings = BTreeMap::new();
     let mut git_stages = BTreeMap::new();
@@ -57,6 +67,7 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let (rollbacks, rows) = rows.split_at(shown.partition_point(Decision::is_rollback));
     let main = html! {
         (heading("Needs you", "What has failed and what you can decide now, in all projects."))
+        (teams.choice(call))
         @if !rollbacks.is_empty() {
             (card("Rollbacks that wait", &rollbacks.len().to_string(), &html! { ol.items { @for row in rollbacks { (row) } } }))
         }
@@ -68,7 +79,7 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
         section.card aria-label="Decisions" hidden[rows.is_empty() && !rollbacks.is_empty()] {
             @if !shown.is_empty() {
                 ol.items { @for row in rows { (row) } }
-                @for (project, _) in git_stages.iter().filter(|(_, stages)| !stages.is_empty()) { (together(project, shown)) }
+                @for (project, _) in git_stages.iter().filter(|(_, stages)| !stages.is_empty()) { (together(call, project, shown)) }
             } @else if let Some(project) = projects.first() {
                 (empty("done", if failures.is_empty() { "Nothing waits for you." } else { "No decision waits for you." }, &html! {
                     p { "Approvals that you may give appear here as soon as they are needed." }
@@ -125,7 +136,7 @@ fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> O
 }
 
 /// Offers one review for each stage of `project` in which several releases wait.
-fn together(project: &str, shown: &[Decision]) -> Markup {
+fn together(call: &Call, project: &str, shown: &[Decision]) -> Markup {
     let mut numbers = BTreeMap::<_, usize>::new();
     for decision in shown.iter().filter(|it| !it.is_rollback()) {
         if let Decision::Promotion(flow, promotion) = decision
@@ -135,8 +146,10 @@ fn together(project: &str, shown: &[Decision]) -> Markup {
             *numbers.entry(&promotion.spec.target.landscape).or_default() += 1;
         }
     }
+    let team = Some(call.parameter("team")).filter(|team| !team.is_empty());
+    let team = team.map(|team| format!("&team={}", read::encode(team))).unwrap_or_default();
     html! { @for (stage, number) in numbers.into_iter().filter(|(_, number)| *number > 1) { footer {
-        a.text href={ "/p/" (read::encode(project)) "/versions?dialog=approve&in=" (read::encode(stage)) } {
+        a.text href={ "/p/" (read::encode(project)) "/versions?dialog=approve&in=" (read::encode(stage)) (team) } {
             "Review these " (number) " of " (project) " for " (stage) " together…"
         }
     } } }
@@ -165,9 +178,13 @@ fn item(call: &Call, decision: &Decision, wording: Option<&Wording>, changes: &M
             span { "back to " code { (ends(&flow.version(&promotion.spec.vector))) } }
         },
         Decision::Freeze(policy, stage) => {
-            let target = &policy.spec.target;
-            let whole = format!("All of {}", target.landscape);
-            html! { b { (if target.stages.is_empty() { whole } else { read::stage_title(&target.landscape, &stage.name_any()) }) } (apps::frozen()) }
+            let landscape = &policy.spec.target.landscape;
+            let frozen = match Extent::of(&policy.spec.target) {
+                Extent::Stage => read::stage_title(landscape, &stage.name_any()),
+                Extent::Team(team) => format!("Team {team} in {landscape}"),
+                Extent::Landscape => format!("All of {landscape}"),
+            };
+            html! { b { (frozen) } (apps::frozen()) }
         }
         Decision::Open(open) => html! { b { (open.order) } (super::gates::revision_of(open)) },
         Decision::Step(stage, ..) => html! { b { (read::stage_title(&stage.landscape, &stage.name)) } },

@@ -38,6 +38,7 @@ mod servings;
 mod stage_dialogs;
 mod stages;
 mod states;
+mod teams;
 mod templates;
 mod text;
 mod timeline;

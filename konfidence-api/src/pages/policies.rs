@@ -62,7 +62,7 @@ pub(super) fn banner(gates: &StageGates) -> Markup {
                 div {
                     (sentence(&gate.message))
                     @if let Some(target) = gate.frozen_target(stage) {
-                        " " a.button.quiet href={ (stage_link(stage)) "?dialog=unfreeze&in=" (super::stage_dialogs::extent(&target)) } { "Unfreeze…" }
+                        " " a.button.quiet href={ (stage_link(stage)) "?dialog=unfreeze&in=" (crate::act::Extent::of(&target).parameter()) } { "Unfreeze…" }
                     }
                     @if let Some(remedy) = &gate.remedy { " " code { (remedy.command()) } }
                 }

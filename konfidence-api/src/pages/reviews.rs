@@ -148,7 +148,8 @@ pub(super) async fn several(call: &Call, stages: &[LandscapeStage], table: &Vers
     let whole = call.cached_project().review_stage(stage, &[]).await?;
     let is_shown = |review: &&Review| table.decisions.iter().any(|shown| shown.promotion == review.promotion);
     let offered: Vec<_> = whole.reviews.iter().filter(is_shown).map(|review| (review, None)).collect();
-    let left_out = whole.left_out.iter().map(|it| (&it.review, Some(&*it.reason)));
+    let is_among = |review: &Review| stages.iter().any(|placed| placed.app().is_none_or(|app| app == review.app));
+    let left_out = whole.left_out.iter().filter(|it| is_among(&it.review)).map(|it| (&it.review, Some(&*it.reason)));
     let frozen = promotions_in(&table.rows, |cell| cell.is_frozen);
     let (mut sections, mut keys) = (Vec::new(), String::new());
     for (review, reason) in offered.iter().copied().take(MAX_REVIEWED).chain(left_out.take(MAX_REVIEWED)) {

@@ -1,9 +1,10 @@
 //! The dialogs of a Stage. Each shows the dry run of what it sends (W143).
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk::policy::{GateState, RolloutState, StageGates};
 use konfidence_sdk::project::versions::internal::{is_of_app, version_in};
 use konfidence_sdk::types::Stage;
-use konfidence_sdk::types::policy::PolicyTarget;
 use konfidence_sdk_core::marks::rollbacks::in_git;
 use maud::html;
 use serde_json::json;
@@ -14,7 +15,7 @@ use super::findings::Consent;
 use super::parts::PAUSED;
 use super::text::{Marks, reference};
 use super::{policies, rollout};
-use crate::act::{Action, StageOperation};
+use crate::act::{Action, Extent, StageOperation};
 use crate::problem::Answer;
 use crate::read::{Call, stage_title};
 
@@ -50,22 +51,17 @@ pub(super) fn steering(name: &str, rollout: &RolloutState) -> StageOperation {
     }
 }
 
-/// Returns the value of the parameter `in` for the freeze of `target`.
-pub(super) fn extent(target: &PolicyTarget) -> &'static str {
-    if target.stages.is_empty() { "landscape" } else { "stage" }
-}
-
-/// Returns the extent of each emergency stop that holds a Stage, its own first.
-pub(super) fn freezes(gates: &StageGates) -> Vec<&'static str> {
+/// Returns the extent of each emergency stop that holds a Stage, the narrowest first.
+pub(super) fn freezes(gates: &StageGates) -> Vec<Extent> {
     let closed = gates.gates.iter().filter(|gate| !gate.is_open);
-    let found: Vec<_> = closed.filter_map(|gate| Some(extent(&gate.frozen_target(&gates.stage)?))).collect();
-    ["stage", "landscape"].into_iter().filter(|extent| found.contains(extent)).collect()
+    let found: BTreeSet<_> = closed.filter_map(|gate| Some(Extent::of(&gate.frozen_target(&gates.stage)?))).collect();
+    found.into_iter().collect()
 }
 
 pub(super) async fn dialog(call: &Call, stage: &Stage, gates: Option<&StageGates>) -> Answer<Option<Dialog>> {
     Ok(Some(match (call.parameter("dialog"), gates, gates.and_then(|gates| gates.rollout.as_ref())) {
         ("rollback", ..) => roll_back(call, stage).await?,
-        ("freeze", ..) => freeze(call, stage, "Freeze", &["stage", "landscape"]).await?,
+        ("freeze", ..) => freeze(call, stage, "Freeze", &[Extent::Stage, Extent::Landscape]).await?,
         ("unfreeze", ..) => freeze(call, stage, "Unfreeze", &gates.map(freezes).unwrap_or_default()).await?,
         ("override", Some(gates), _) => override_gate(call, stage, gates).await?,
         (name @ ("pause" | "continue" | "abort" | "retry"), _, Some(rollout)) => steer(call, name, rollout).await?,
@@ -75,27 +71,36 @@ pub(super) async fn dialog(call: &Call, stage: &Stage, gates: Option<&StageGates
 }
 
 /// Returns the dialog that begins or ends a freeze, with a choice among `extents`. The first is the default (W145).
-async fn freeze(call: &Call, stage: &Stage, label: &str, extents: &[&str]) -> Answer<Dialog> {
-    let chosen = Some(call.parameter("in")).filter(|it| !it.is_empty()).or(extents.first().copied()).unwrap_or("stage");
-    let place = |extent: &str| match extent {
-        "landscape" => format!("all {} in {}", if is_of_app(stage) { "apps" } else { "Stages" }, call.part),
-        _ => stage_title(&call.part, &call.name),
+async fn freeze(call: &Call, stage: &Stage, label: &str, extents: &[Extent]) -> Answer<Dialog> {
+    let chosen = match (call.parameter("in"), stage.team()) {
+        ("", _) => extents.first().cloned().unwrap_or(Extent::Stage),
+        ("landscape", _) => Extent::Landscape,
+        ("team", Some(team)) if label != "Freeze" => Extent::Team(team.into()),
+        ("team", _) => return Ok(Dialog::gone("this freeze of a team")),
+        _ => Extent::Stage,
     };
-    let options: Vec<_> = extents.iter().map(|extent| (*extent, place(extent))).collect();
-    let body = html! { @if extents.iter().any(|extent| *extent != chosen) { (choices(call, &options, chosen)) } };
-    let (title, whole_landscape) = (format!("{label} {}", place(chosen)), chosen == "landscape");
+    let place = |extent: &Extent| match extent {
+        Extent::Stage => stage_title(&call.part, &call.name),
+        Extent::Team(team) => format!("team {team} in {}", call.part),
+        Extent::Landscape => format!("all {} in {}", if is_of_app(stage) { "apps" } else { "Stages" }, call.part),
+    };
+    let options: Vec<_> = extents.iter().map(|extent| (extent.parameter(), place(extent))).collect();
+    let has_choice = extents.iter().any(|extent| *extent != chosen);
+    let body = html! { @if has_choice { (choices(call, &options, chosen.parameter())) } };
+    let (title, whole_landscape) = (format!("{label} {}", place(&chosen)), chosen == Extent::Landscape);
+    let fixed = match &chosen {
+        Extent::Team(team) => json!({"team": team}),
+        _ => json!({"wholeLandscape": whole_landscape}),
+    };
     let (dialog, operation) = if label == "Freeze" {
         let stop = (PAUSED, html! { b { "No release starts" } ", and no new version gets its first traffic." });
         let dialog = Dialog::new(title, "It lasts until a gatekeeper unfreezes it.").noting([stop]);
         (dialog.asking(note("reason", "Reason", true)), any_freeze(whole_landscape))
     } else {
-        (
-            Dialog::new(title, "This ends one freeze, and leaves any other."),
-            StageOperation::Unfreeze { whole_landscape },
-        )
+        (Dialog::new(title, "This ends one freeze, and leaves any other."), StageOperation::Unfreeze(chosen))
     };
     let dialog = dialog.body(body).sending(call, label, &action(call, operation), None).await?;
-    Ok(dialog.fixed(json!({"wholeLandscape": whole_landscape})))
+    Ok(dialog.fixed(fixed))
 }
 
 async fn override_gate(call: &Call, stage: &Stage, gates: &StageGates) -> Answer<Dialog> {

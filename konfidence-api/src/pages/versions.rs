@@ -29,7 +29,7 @@ struct Column<'a> {
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     let through_git = crate::versions::stages(call).await?;
     if !through_git.is_empty() {
-        return Box::pin(super::apps::page(call, &through_git)).await;
+        return Box::pin(super::apps::page(call, through_git)).await;
     }
     let (board, may_read) =
         (Board::of(&call.service, &call.project).await?, call.may_list::<VectorPromotion>(&call.project).await?);

@@ -23,6 +23,8 @@ pub(crate) struct Failure {
     /// What the console calls its kind.
     pub(crate) noun: &'static str,
     pub(crate) name: String,
+    /// The app that it is about; empty if there is none.
+    pub(crate) app: String,
     /// The version that has failed; empty if the failure is not one of a version.
     pub(crate) version: String,
     pub(crate) message: String,
@@ -113,6 +115,7 @@ fn of_stage(project: &str, placed: &LandscapeStage, later: usize) -> Failure {
     };
     let own_page = format!("/p/{}/stages/{}/{}", encode(project), encode(&placed.landscape), encode(&name));
     let page = if is_app { app_page(project, &name) } else { own_page };
+    let app = placed.app().unwrap_or_default().into();
     let (name, message) = if is_through_git(stage) {
         let note = summary(project, placed);
         (note.subject(), note.text)
@@ -121,7 +124,7 @@ fn of_stage(project: &str, placed: &LandscapeStage, later: usize) -> Failure {
         let message = message.or_else(|| konfidence_sdk_core::policy::failed_watch(stage, &stage.spec.vector));
         (stage_title(&placed.landscape, &name), message.unwrap_or_default())
     };
-    Failure { project: project.into(), noun, name, version, message, page, later }
+    Failure { project: project.into(), noun, name, app, version, message, page, later }
 }
 
 fn of_flow(flow: &Flow, message: &str, later: usize) -> Failure {
@@ -131,7 +134,17 @@ fn of_flow(flow: &Flow, message: &str, later: usize) -> Failure {
     };
     let newest = flow.promotions().first().copied().filter(|_| flow.summary.state != FlowState::NotReady);
     let version = newest.map(|promotion| flow.version(&promotion.spec.vector)).unwrap_or_default();
-    Failure { project: flow.project().into(), noun, name, version, message: message.into(), page: flow.page(), later }
+    let app = flow.app().unwrap_or_default().into();
+    Failure {
+        project: flow.project().into(),
+        noun,
+        name,
+        app,
+        version,
+        message: message.into(),
+        page: flow.page(),
+        later,
+    }
 }
 
 async fn of_orders(call: &Call, project: &str) -> Answer<Vec<Failure>> {
@@ -156,6 +169,7 @@ async fn of_orders(call: &Call, project: &str) -> Answer<Vec<Failure>> {
             project: project.into(),
             noun: "Order",
             name: name.clone(),
+            app: String::new(),
             version: preparation.and_then(|it| it.version()).or(revision).unwrap_or_default().into(),
             message: (*message).into(),
             page: format!("/p/{}/orders/{}", encode(project), encode(name)),

@@ -88,6 +88,21 @@ pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<Landsca
     Ok(all)
 }
 
+/// Returns those of [`stages`] that belong to a team.
+pub(crate) async fn stages_of_teams(call: &Call, project: &str) -> Answer<Vec<Arc<Stage>>> {
+    fn values(stage: &Stage) -> Vec<String> {
+        Vec::from_iter(stage.team().map(|_| "team".to_owned()))
+    }
+    const BY_OWNER: Index<Stage> =
+        Index::new("owner", |stage| Stage::deserialize(stage).as_ref().map(values).unwrap_or_default()).typed(values);
+
+    let mut all = Vec::new();
+    for namespace in readable_namespaces(call, project).await?.into_values() {
+        all.extend(call.service.store.list(&Query::within(namespace).by(BY_OWNER, "team")).await?.items);
+    }
+    Ok(all)
+}
+
 /// Returns whether the project has apps, and no Stage that its team has declared itself.
 pub(crate) async fn has_only_apps(call: &Call, project: &str) -> Answer<bool> {
     let stages = stages(call, project).await?.unwrap_or_default();

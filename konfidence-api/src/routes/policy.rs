@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::Route;
 use super::shapes::{Nothing, list};
-use crate::act::{Operation, StageOperation};
+use crate::act::{Extent, Operation, StageOperation};
 use crate::problem::Answer;
 use crate::read::{self, Call};
 
@@ -31,8 +31,9 @@ pub(super) fn routes() -> Vec<Route> {
                 StageOperation::Freeze { reason, whole_landscape }.within(landscape)
             },
         ),
-        Route::post::<StagePolicy, _>("Ends that stop", |landscape, Unfreezing { whole_landscape }| {
-            StageOperation::Unfreeze { whole_landscape }.within(landscape)
+        Route::post::<StagePolicy, _>("Ends that stop", |landscape, Unfreezing { whole_landscape, team }| {
+            let extent = team.map_or(if whole_landscape { Extent::Landscape } else { Extent::Stage }, Extent::Team);
+            StageOperation::Unfreeze(extent).within(landscape)
         }),
         Route::post::<GateRecord, _>(
             "Overrides gates",
@@ -108,6 +109,8 @@ struct Unfreezing {
     /// Whether it is the stop of the whole landscape.
     #[serde(default)]
     whole_landscape: bool,
+    /// Ends the stop of this team's apps in the landscape, and no other.
+    team: Option<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

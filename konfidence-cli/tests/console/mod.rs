@@ -15,4 +15,5 @@ mod reading;
 mod releases;
 mod script;
 mod support;
+mod teams;
 mod tour;

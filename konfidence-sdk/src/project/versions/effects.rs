@@ -39,18 +39,26 @@ pub fn version_in(stage: &Stage, vector: &str) -> String {
 /// Returns a `wait` for each name among the `gates` that do not pass, with those gates below it.
 pub(super) fn closed_gates<'a>(gates: impl IntoIterator<Item = &'a GateState>) -> Vec<Fact> {
     let mut waits = Vec::<Fact>::new();
-    for gate in gates.into_iter().filter(|gate| !gate.passes()) {
+    let closed: Vec<_> = gates.into_iter().filter(|gate| !gate.passes()).collect();
+    for gate in &closed {
         match waits.iter_mut().find(|wait| wait.details["id"] == *gate.name) {
             Some(wait) => wait.facts.push(gate.fact()),
-            None => waits.push(closed_gate(gate)),
+            None => {
+                let has_peer = closed.iter().any(|other| other.votes.is_some() && other.name != gate.name);
+                waits.push(closed_gate(gate, has_peer));
+            }
         }
     }
     waits
 }
 
-fn closed_gate(gate: &GateState) -> Fact {
+/// If the gate `has_peer` that counts votes too, the sentence names it, because one approval may count for both.
+fn closed_gate(gate: &GateState, has_peer: bool) -> Fact {
     let awaited = match (&gate.votes, gate.kind) {
-        (Some(votes), _) => format!("{} more approval{}", votes.missing, if votes.missing == 1 { "" } else { "s" }),
+        (Some(votes), _) => {
+            let place = if has_peer { format!(" at the gate {}", gate.name) } else { String::new() };
+            format!("{} more approval{}{place}", votes.missing, if votes.missing == 1 { "" } else { "s" })
+        }
         (_, GateKind::Freeze | GateKind::Window) => {
             let overriders = gate.overriders.as_ref().map(|them| format!(" or {them}")).unwrap_or_default();
             let until = gate.until.map(|until| format!(", or until {until:.0}")).unwrap_or_default();

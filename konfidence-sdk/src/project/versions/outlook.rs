@@ -10,6 +10,7 @@ use std::sync::Arc;
 use konfidence_sdk_core::marks::{MARK, Marked, ROLLBACK, is_active};
 use konfidence_sdk_core::policy::{GateKind, GateState, PromotionGates, StageGates, StageName};
 use konfidence_sdk_core::promotion::{FlowSummary, Inbox, Phase, Refusal, Snapshot, load};
+use konfidence_types::policy::PolicyTarget;
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 
@@ -42,7 +43,16 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// [`ProjectError::Store`] if a read fails.
     pub async fn outlook_of_stages(&self, landscape: &str, name: Option<&str>) -> Result<Vec<Fact>, ProjectError> {
-        Box::pin(self.listing_entry().outlook_of_stages(landscape, name)).await
+        let target = PolicyTarget::new(landscape, Vec::from_iter(name.map(str::to_owned)));
+        Box::pin(self.listing_entry().outlook_of_stages(&target)).await
+    }
+
+    /// Does the same as [`outlook_of_stages`](Self::outlook_of_stages) for the apps of `team` in `landscape`.
+    ///
+    /// # Errors
+    /// [`ProjectError::Store`] if a read fails.
+    pub async fn outlook_of_team(&self, landscape: &str, team: &str) -> Result<Vec<Fact>, ProjectError> {
+        Box::pin(self.listing_entry().outlook_of_stages(&PolicyTarget::of_team(landscape, team))).await
     }
 
     /// Says what the config named `config` promotes next, as [`outlook`](Self::outlook) does. Writes nothing.
@@ -147,16 +157,16 @@ impl Entry<'_> {
         Ok([to.target(&promotion)].into_iter().chain(waits).chain(start).chain(replaced).chain(hold).collect())
     }
 
-    async fn outlook_of_stages(&self, landscape: &str, name: Option<&str>) -> Outlook {
+    async fn outlook_of_stages(&self, target: &PolicyTarget) -> Outlook {
         let mut pending = BTreeMap::<_, Vec<_>>::new();
-        for promotion in self.promotions_to(landscape).await? {
+        for promotion in self.promotions_to(&target.landscape).await? {
             if !Phase::of_promotion(&promotion).is_terminal() {
                 pending.entry(promotion.spec.target.name.clone()).or_default().push(promotion);
             }
         }
         let mut facts = Vec::new();
         for (own, stage) in self.policies().stages(self.project).await? {
-            if own.landscape != landscape || name.is_some_and(|name| name != own.name) {
+            if !target.selects(&own.landscape, &stage) {
                 continue;
             }
             let to = Destination::new((&own).into(), Some(&stage));
