@@ -122,7 +122,6 @@ kubectl -n shop --as anna --as-group shop-approvers patch vectorpromotion "$prom
 as anna on-call approve cart --to prod --version 1.1.0
 runs cart 1.1.0 1.1.0 1.1.0
 in_main grep -q 1.0.0 main -- prod/pay.yaml
-as paula payments-leads approve pay --to prod --version 1.1.0
 
 step "a pull request adds a check, which only CI's set-up puts in force"
 before=$(rules)
@@ -136,7 +135,6 @@ await 'konfidence.yaml on the branch main .*differs from the applied file' statu
 ends 0 'the check e2e is added.*not checked: the git token' job apply
 await '^0$' eval 'status | grep -c "differs from the applied"'
 kubectl -n shop get stagepolicy setup-staging.store -o json | jq -e '.spec.rollout.checks[0].name == "e2e"'
-in_main grep -q 1.0.0 main -- prod/pay.yaml
 
 step "a loosening needs the second job"
 before=$(rules)
@@ -146,7 +144,6 @@ merge
 ends 3 'would loosen .*nothing was changed' job apply
 [ "$(rules)" = "$before" ]
 ends 0 'loosens a gate' job loosen
-runs pay 1.1.0 1.1.0 1.1.0
 
 step "a new stage and a wider grant need a cluster admin"
 needs_cluster_admin 's/dev: {}, /&qa: {}, /' 'the stage qa needs the namespace shop-qa-stage'
@@ -169,15 +166,19 @@ kubectl get namespace bank-dev-stage -o json | jq -e '.metadata | .labels["konfi
 ci -n shop-prod-stage patch deploymenttarget handbook --type json -p '[{"op": "replace", "path": "/spec/git/fields/0/file", "value": "prod/vault.yaml"}]'
 release 1.2.0 dev/handbook.yaml
 await 'no permission to write prod/vault.yaml' status
-await 1.2.0 in_main show main:staging/handbook.yaml
-await 'handbook=1.2.0' kubectl -n shop get vectorpromotions -o 'jsonpath={.items[?(@.spec.target.landscape=="prod")].spec.vector}'
+await 'handbook=1.2.0' kubectl -n shop-prod-stage get stage handbook -o 'jsonpath={.spec.vector}'
 ends 0 'Stages to change: prod/handbook' job apply
 runs handbook 1.2.0 1.2.0 1.2.0
 [ "$(in_main rev-list --count main -- prod/vault.yaml)" = 1 ]
 
+step "one approval is enough for pay now, but only that of a member"
+in_main grep -q 1.0.0 main -- prod/pay.yaml
+as paula payments-leads approve "$promotion"
+runs pay 1.1.0 1.1.0 1.1.0
+
 step "a job tests staging, and waits as a viewer"
 mkdir ~/tests
-sed -n '/^konfidence wait/,/^```/ {/^```/q; s/^konfidence wait .*/& -n shop --kubeconfig ~\/watcher.kubeconfig/; s/^konfidence report .*/& -n shop/; p}' "$page" >~/tests/job.sh
+sed -n '/^konfidence wait/,$ {/^`/q; s/^konfidence .*/& -n shop/; s|^konfidence wait .*|& --kubeconfig ~/watcher.kubeconfig|; p}' "$page" >~/tests/job.sh
 cat >~/tests/e2e-tests.sh <<'END'
 #!/bin/sh
 test "$VERSION" = 1.2.0
