@@ -1,9 +1,10 @@
 // The entry of the console's script: it handles the user's input and starts the other modules.
 // The server renders every page, and the URL holds all state.
 
-import { dismiss, present } from "./dialogs.js";
+import { dismiss, present, returning } from "./dialogs.js";
 import { preview, send, tieSoak } from "./forms.js";
 import { awaitUntil, connect, lost, outdatedSince, refresh, showConnection } from "./live.js";
+import { announceKept } from "./results.js";
 import { formatTimes, setClock } from "./times.js";
 
 let typingTimer = 0;
@@ -23,12 +24,14 @@ function onInput(event) {
 }
 
 /**
- * A dialog adds no step to the history, because that would be a dead one after the dialog is closed.
+ * A dialog gets one step in the history, so that Back closes it. Its state names the page that has opened it.
  * @param {string} url
  */
-function open(url, replaces = document.querySelector("dialog") !== null || new URL(url, location.href).searchParams.has("dialog")) {
+async function open(url, replaces = false) {
   if (outdatedSince !== undefined) return;
-  history[replaces ? "replaceState" : "pushState"](null, "", url);
+  await returning;
+  if (replaces || new URLSearchParams(location.search).has("dialog")) history.replaceState(history.state, "", url);
+  else history.pushState({ opener: location.pathname }, "", url);
   refresh();
 }
 
@@ -76,6 +79,7 @@ function onKey(event) {
 function start() {
   const dialog = document.querySelector("dialog");
   if (dialog) present(dialog);
+  announceKept();
   setClock(document);
   showConnection();
   awaitUntil();

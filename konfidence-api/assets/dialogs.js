@@ -7,6 +7,11 @@ import { outdatedSince, refresh } from "./live.js";
 export let isSending = false;
 /** Whether the open dialog is to take the server's next state, whatever its etag. */
 let acceptsChange = false;
+/**
+ * Resolves once the history has left the step of the last dialog.
+ * @type {Promise<unknown> | undefined}
+ */
+export let returning;
 
 /**
  * Shows in the open dialog why its action is not done.
@@ -44,12 +49,25 @@ export function present(dialog) {
   dialog.addEventListener("close", () => dismiss(dialog));
 }
 
+/**
+ * Takes the dialog out of the address. Returns whether it had a step of its own in the history, which is now a dead one.
+ * @param {HTMLDialogElement} dialog
+ */
+export function leave(dialog) {
+  const hasStep = history.state?.opener === location.pathname;
+  history.replaceState(null, "", dialog.dataset.back);
+  return hasStep;
+}
+
 /** @param {HTMLDialogElement} dialog */
 export function dismiss(dialog) {
   if (!dialog.isConnected) return;
   dialog.close();
   dialog.remove();
-  history.replaceState(null, "", dialog.dataset.back);
+  if (leave(dialog)) {
+    returning = new Promise((resolve) => addEventListener("popstate", resolve, { once: true }));
+    history.back();
+  }
   // A dialog that a link from another page has opened has no opener to return to.
   if (document.activeElement === document.body) part("content").focus({ preventScroll: true });
   refresh();

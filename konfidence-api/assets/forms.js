@@ -1,9 +1,9 @@
 // Sends a form to the API.
 
-import { dismiss, freeze, isSending, objection, setSending } from "./dialogs.js";
+import { dismiss, freeze, isSending, leave, objection, setSending } from "./dialogs.js";
 import { part } from "./dom.js";
 import { refresh } from "./live.js";
-import { announce, escaped, waits, warningsOf } from "./results.js";
+import { announce, escaped, keep, waits, warningsOf } from "./results.js";
 
 /**
  * Returns the body of the request that a form stands for.
@@ -33,8 +33,9 @@ function bodyOf(form) {
 export function tieSoak(field) {
   const [box, soak] = field.closest(".upstream-choice")?.querySelectorAll("input") ?? [];
   if (!box || !soak) return;
-  if (field === soak && soak.valueAsNumber > 0) box.checked = true;
-  if (!box.checked) soak.value = "0";
+  // What the user is typing stays as it is: the form refuses a soak that is not valid.
+  if (field === soak) box.checked ||= soak.valueAsNumber > 0;
+  else if (!box.checked) soak.value = "0";
 }
 
 /**
@@ -48,7 +49,7 @@ export function preview({ target }) {
   if (form.closest("dialog")?.dataset.frozen === undefined) delete part("refusal").dataset.own;
   const url = new URL(location.href);
   url.searchParams.set("with", JSON.stringify(bodyOf(form)));
-  history.replaceState(null, "", url);
+  history.replaceState(history.state, "", url);
   refresh();
 }
 
@@ -101,17 +102,17 @@ export async function send(form) {
     const boxes = [...form.querySelectorAll("input")].filter((box) => box.name === "each.promotion");
     const { post: path = "", then } = form.dataset;
     const response = await (boxes.length > 0 ? postEach(form, boxes) : post(path, dialog?.dataset ?? {}, bodyOf(form)));
-    const answer = await response.json();
+    const [answer, title] = [await response.json(), dialog?.querySelector("h2")?.textContent ?? ""];
     if (then !== undefined && (response.ok || !dialog)) {
       const page = dialog && then.endsWith("/") ? then + encodeURIComponent(answer.object.metadata.name) : then;
+      if (dialog) keep(title, { ...answer, object: undefined });
       // Back then returns to the page, and not to its dialog.
-      if (dialog) history.replaceState(null, "", dialog.dataset.back);
-      location.assign(answer.location ?? page);
+      location[dialog && leave(dialog) ? "replace" : "assign"](answer.location ?? page);
       return;
     }
     if (dialog && response.ok) {
       dismiss(dialog);
-      announce(dialog.querySelector("h2")?.textContent ?? "", answer);
+      announce(title, answer);
     } else if (dialog?.isConnected) {
       const why = escaped(`Not done: ${answer.detail}`);
       if (response.status === 412) freeze(dialog, why);

@@ -49,3 +49,18 @@ export function announce(title, result) {
   }
   part("toast").replaceChildren(box);
 }
+
+/**
+ * Keeps a result for the next page of this tab.
+ * @param {string} title
+ * @param {Result} result
+ */
+export function keep(title, result) {
+  sessionStorage.setItem("result", JSON.stringify({ title, result }));
+}
+
+export function announceKept() {
+  const kept = JSON.parse(sessionStorage.getItem("result") ?? "null");
+  sessionStorage.removeItem("result");
+  if (kept) announce(kept.title, kept.result);
+}

@@ -59,9 +59,13 @@ impl Performer<'_> {
 
     pub(super) async fn edit_order(&self, stage: &Stage) -> Performed {
         let is_unchanged = |order: &Order, serving: Option<&Serving>| self.order_is_unchanged(order, serving);
-        let (order, is_written) =
+        let (order, effects) =
             pipeline::edit_order(&self.store, &self.key(), stage.mode, &stage.after, &is_unchanged).await?;
-        Ok(self.with_queue(Done { repeated: !is_written, ..done(&order) }, &self.action.name, None).await)
+        let edited = Done { repeated: effects.is_empty(), effects, ..done(&order) };
+        let mut edited = self.with_queue(edited, &self.action.name, None).await;
+        // The edit holds at once, whatever the next Preparation waits for.
+        edited.effects.iter_mut().filter(|effect| effect.topic == "wait").for_each(|wait| wait.topic = "note");
+        Ok(edited)
     }
 
     /// Promotes `preparation`, or with `None` the newest.

@@ -26,7 +26,7 @@ pub(crate) struct Done<K> {
     /// What the user has to know, such as that an approval replaces a hotfix, or that a freeze does not stop a rollout.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
-    /// What follows from the action, with the topics `target`, `override`, `start`, `wait`, `note` and `warning`.
+    /// What follows from the action, with the topics `target`, `change`, `override`, `start`, `wait`, `note` and `warning`.
     #[schemars(with = "Vec<Explanation>")]
     pub(crate) effects: Vec<Fact>,
     /// The result for people: done, or waiting for whom.
@@ -90,12 +90,14 @@ impl Done<Value> {
     pub(super) fn summary(&self, is_request: bool) -> String {
         let (word, topic) = match self.waits() {
             true if is_request => ("Asked for", "wait"),
+            true if self.repeated => ("Nothing has changed", "wait"),
             true => ("Recorded", "wait"),
             false if self.repeated => return "Nothing has changed: this was done before.".into(),
             false => ("Done", "start"),
         };
         let mut seen = BTreeSet::new();
-        let texts = self.effects.iter().filter(|effect| effect.topic == topic).map(|effect| &*effect.text);
+        let texts =
+            self.effects.iter().filter(|effect| [topic, "change"].contains(&effect.topic)).map(|effect| &*effect.text);
         let mut clauses: Vec<_> = texts.filter(|text| seen.insert(*text)).collect();
         let rest = (clauses.len() > MAX_NAMED).then(|| format!("and {} more", clauses.len() - MAX_NAMED));
         clauses.truncate(MAX_NAMED);
@@ -146,7 +148,8 @@ mod tests {
         let held =
             done(&[("target", "cart"), ("wait", "it waits for a gatekeeper"), ("wait", "it waits for a gatekeeper")]);
         assert_eq!(held.summary(true), "Asked for; it waits for a gatekeeper.");
-        assert_eq!(Done { repeated: true, ..held }.summary(false), "Recorded; it waits for a gatekeeper.");
+        assert_eq!(held.summary(false), "Recorded; it waits for a gatekeeper.");
+        assert_eq!(Done { repeated: true, ..held }.summary(false), "Nothing has changed; it waits for a gatekeeper.");
         assert_eq!(done(&[("target", "cart")]).summary(true), "Done.");
         assert_eq!(Done { repeated: true, ..done(&[]) }.summary(true), "Nothing has changed: this was done before.");
         let many = ["a", "b", "c", "d", "e", "f", "g"].map(|app| ("start", app));

@@ -73,8 +73,3 @@ fn unfrozen(policy: &StagePolicy, place: &str, released: Vec<Fact>) -> Vec<Fact>
     let quiet = is_quiet.then(|| effect("note", FactState::Note, "quiet", "no release starts now"));
     [effect("target", FactState::Note, id, text)].into_iter().chain(quiet).chain(released).collect()
 }
-
-/// Says what the comment of a decision has to name, with the `risks` that it then accepts.
-pub(super) fn consent(names: &[String], risks: &str) -> Fact {
-    effect("warning", FactState::Blocked, format!("consent {}", names.join(" ")), risks)
-}

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::kernel::{Classified, FactState};
+use konfidence_sdk::project::versions::internal::effect;
 use konfidence_sdk::project::{Endorsed, Place, Project, ProjectError, Request};
 use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
 use serde_json::Value;
 
 use super::Done;
-use super::outlook::{Subject, consent};
+use super::outlook::Subject;
 use super::perform::{Performed, Performer, Refused, done, recorded};
 use super::store::Acting;
 use crate::auth::{Resource, Right};
@@ -130,6 +132,13 @@ impl StageOperation {
     }
 }
 
+/// Adds the warning that asks for `names` in the comment. Its `text` has the risks, so those of the outlook are left out.
+fn with_consent(mut done: Done<Value>, (names, text): (Vec<String>, String)) -> Done<Value> {
+    done.effects.retain(|effect| effect.reason != "Risk");
+    done.effects.push(effect("warning", FactState::Blocked, format!("consent {}", names.join(" ")), text));
+    done
+}
+
 impl Performer<'_> {
     pub(super) fn author(&self) -> Author {
         Author::new(&self.call.user.name, self.call.user.groups.clone())
@@ -154,13 +163,13 @@ impl Performer<'_> {
         let request = request.dry_run(is_dry && !self.store.is_rehearsal());
         let (mut approved, mut warning) = (project.approve(name, &request).await, None);
         // A page asks what the approval would do before there is a comment.
-        if let Err(ProjectError::ConsentRequired { names, message, .. }) = &approved
+        if let Err(ProjectError::ConsentRequired { names, risks, example, .. }) = &approved
             && is_dry
         {
             if !self.store.is_rehearsal() {
                 return Ok(Done::of(Value::Null));
             }
-            warning = Some(consent(names, message));
+            warning = Some((names.clone(), self.asking(risks, example)));
             let consenting = request.consenting_to(names);
             // The warning has the risks.
             approved = project.approve(name, &consenting).await.map(|mut endorsed| {
@@ -172,8 +181,25 @@ impl Performer<'_> {
             Ok(endorsed) if !endorsed.changed && is_dry => {
                 Err(Refused { code: "AlreadyVoted", message: "you have voted for it already".into() }.into())
             }
-            Ok(endorsed) => Ok(self.endorsed(endorsed).await.with(Ok::<_, ProjectError>(Vec::from_iter(warning)))),
-            Err(refusal) => self.once(Err(refusal.into()), |status| Some(&status.approval.as_ref()?.approved_by)).await,
+            Ok(endorsed) => Ok(warning.into_iter().fold(self.endorsed(endorsed).await, with_consent)),
+            Err(refusal) => {
+                self.once(Err(self.worded(refusal)), |status| Some(&status.approval.as_ref()?.approved_by)).await
+            }
+        }
+    }
+
+    /// Names the `risks`, and what to type to accept them. The SDK's own message names a flag of the command.
+    fn asking(&self, risks: &str, example: &str) -> String {
+        let field = self.action.operation.comment().map_or("comment", |(field, _)| field);
+        format!("{risks}; to accept that, type \"{example}\" into the {field}")
+    }
+
+    fn worded(&self, refusal: ProjectError) -> Box<dyn Classified> {
+        match &refusal {
+            ProjectError::ConsentRequired { risks, example, .. } => {
+                Refused { code: refusal.code(), message: self.asking(risks, example) }.into()
+            }
+            _ => refusal.into(),
         }
     }
 
@@ -182,11 +208,11 @@ impl Performer<'_> {
         let request = self.request(reason);
         match self.create(vector, &request).await {
             // A page asks what it would do before there is a comment.
-            Err(ProjectError::ConsentRequired { names, message, .. }) if self.store.is_dry() => {
+            Err(ProjectError::ConsentRequired { names, risks, example, .. }) if self.store.is_dry() => {
                 let promotion = self.create(vector, &request.consenting_to(&names)).await?;
-                Ok(self.created(&promotion).await.with(Ok::<_, ProjectError>(vec![consent(&names, &message)])))
+                Ok(with_consent(self.created(&promotion).await, (names, self.asking(&risks, &example))))
             }
-            promoted => Ok(self.created(&promoted?).await),
+            promoted => Ok(self.created(&promoted.map_err(|refusal| self.worded(refusal))?).await),
         }
     }
 

@@ -62,7 +62,11 @@ impl Dialog {
 
     /// Returns the dialog for a link whose object is gone.
     pub(super) fn gone(what: &str) -> Self {
-        Self { can: Can::not(format!("{what} does not exist any more")), ..Self::new("Nothing to decide", "") }
+        Self::settled(format!("{what} does not exist any more"))
+    }
+
+    pub(super) fn settled(because: String) -> Self {
+        Self { can: Can::not(because), ..Self::new("Nothing to decide", "") }
     }
 
     pub(super) fn body(self, body: Markup) -> Self {

@@ -94,6 +94,14 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
             .asking(comment);
         return dialog.sending(call, &format!("Approve #{}", spec.sequence), &by_name, Some(tag(promotion))).await;
     };
+    // A review compares with what the stage has now, which says nothing about a past release.
+    let phase = Phase::of_promotion(promotion);
+    if (phase.was_started() || phase.is_terminal()) && !by_name.can(call).await?.allowed {
+        return Ok(Dialog::settled(format!(
+            "the release of {} no longer waits for approval",
+            subject(flow, promotion)
+        )));
+    }
     let can_reject = Action::new(Operation::Reject(String::new()), &call.project, &name).can(call).await?;
     let dialog = Dialog::new(reviews::question(&review), "The approval covers exactly these versions.")
         .body(reviews::show(call, &review))
@@ -103,8 +111,8 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
         return dialog.sending(call, "Approve", &by_name, Some(tag(promotion))).await;
     };
     // The code of the review also covers its warnings, so the user has to look again when those change.
-    let (seen, rehearsed) = (digest(tag(promotion) + &review.version), by_name.rehearse(call).await?);
-    Ok(dialog.rehearsed("Approve", &by_version, Some(seen), rehearsed).fixed(json!({"version": review.version})))
+    let seen = digest(tag(promotion) + &review.version);
+    Ok(dialog.sending(call, "Approve", &by_version, Some(seen)).await?.fixed(json!({"version": review.version})))
 }
 
 async fn reject(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<Dialog> {

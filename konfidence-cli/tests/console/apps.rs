@@ -82,6 +82,9 @@ async fn w137_an_app_is_released_from_its_own_page() {
     browser.sees("dialog", &["sharedBuffers added", "postgres/prod.yaml"]).await;
     assert!(browser.location().await.contains("/apps/postgres?"));
     browser.misses("dialog", "2GB").await;
+    // The request has the review's code, so the comment needs none.
+    browser.sees("dialog [data-effect^=warning]", &["PostgreSQL from 16.4 to 17.2"]).await;
+    browser.misses("dialog", "releases 17.2@").await;
     look("app-review").await;
     // The page sends the code that it has shown, so one that is out of date approves nothing.
     let outdated = "(form => (form.dataset.fixed = form.dataset.fixed.replace('@', '@x'), form.requestSubmit()))";
@@ -97,8 +100,8 @@ async fn w137_an_app_is_released_from_its_own_page() {
     browser.sees("dialog h2", &["postgres", "17.2"]).await;
     // A database's major version needs the consent that the refusal names.
     browser.click("dialog footer", "", "Offer again").await;
-    let warning = browser.sees("#refusal", &["releases 17.2@"]).await;
-    browser.fill("#note", &warning[warning.find("releases 17.2@").unwrap()..].replace('\'', " ")).await;
+    let warning = browser.sees("#refusal", &["type \"releases 17.2@", "into the comment"]).await;
+    browser.fill("#note", warning.split('"').nth(1).unwrap()).await;
     browser.confirm("Offer again").await;
     browser.sees(".stages", &["Waits for approval"]).await;
 

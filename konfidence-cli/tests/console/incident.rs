@@ -42,8 +42,11 @@ async fn override_and_unfreeze_act_on_what_they_name() {
     };
     open("/p/shop/apps/cart").await;
     browser.click(PROD, "", "Review").await;
+    let link = browser.location().await;
     decide("Approve", "Tested").await;
     browser.sees("li", &["prod", "2.1.0", "Served", "anna commented"]).await;
+    open(&link).await;
+    browser.sees("dialog", &["Nothing to decide", "cart 2.1.0 for prod no longer waits for approval"]).await;
 
     freeze(true).await;
     browser.sees(PROD, &["Frozen"]).await;

@@ -21,7 +21,7 @@ async fn pages_stay_current_and_act_only_on_what_they_showed() {
     empty_pages_say_what_to_do(&browser, &server, &axe).await;
 
     let project = Project::with_candidates(&server, "bakery").await;
-    a_dialog_adds_no_step_to_back(&browser, &project).await;
+    back_closes_a_dialog_and_has_no_dead_step(&browser, &project).await;
     a_refresh_keeps_what_the_user_did(&browser, &project).await;
     a_dialog_stops_when_its_subject_changes(&browser, &project).await;
     hostile_text_stays_text(&browser, &project, &axe).await;
@@ -76,13 +76,20 @@ async fn empty_pages_say_what_to_do(browser: &Browser, server: &Server, axe: &st
     assert_eq!(background().await, "rgb(244, 244, 246)");
 }
 
-async fn a_dialog_adds_no_step_to_back(browser: &Browser, project: &Project<'_>) {
+async fn back_closes_a_dialog_and_has_no_dead_step(browser: &Browser, project: &Project<'_>) {
     browser.open(&project.page("/flows/dev-to-test")).await;
-    let steps = browser.eval("history.length").await;
-    browser.click("li", "#1", "Approve").await;
-    browser.click("dialog footer", "", "Cancel").await;
-    browser.misses("dialog", "").await;
-    assert_eq!(browser.eval("history.length").await, steps);
+    let place = async || browser.eval("[location.href, navigation.currentEntry.index]").await;
+    let page = place().await;
+    for close in ["history.back()", "document.querySelector('dialog footer a').click()"] {
+        browser.click("li", "#1", "Approve").await;
+        browser.element("dialog").await;
+        browser.eval(&format!("({close}, 0)")).await;
+        browser.misses("dialog", "").await;
+        browser::until(async || {
+            (place().await == page).then_some(()).ok_or_else(|| format!("{close} has left a step"))
+        })
+        .await;
+    }
 }
 
 async fn a_refresh_keeps_what_the_user_did(browser: &Browser, project: &Project<'_>) {

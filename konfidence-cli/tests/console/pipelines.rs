@@ -213,6 +213,10 @@ async fn the_dialogs_of_a_pipeline_say_what_then_happens() {
     let first = format!("{ORDERS}/storefront-dev");
     let spec = api.get(&first).await.ok()["object"]["spec"].take();
     browser.open(&server.url("/p/bakery/orders/storefront-dev?dialog=edit&of=storefront-dev")).await;
+    browser.fill("[name='soak.storefront-web']", "-5").await;
+    let row = "[decision['soak.storefront-web'].value, decision.querySelector('[value=storefront-web]').checked]";
+    assert_eq!(browser.eval(row).await, json!(["-5", false]));
+    browser.fill("[name='soak.storefront-web']", "0").await;
     browser.click("dialog", "", "storefront-web").await;
     browser.sees("dialog", &["the stages form a cycle, storefront-dev after storefront-web"]).await;
     browser.click("dialog footer", "", "Save").await;
@@ -221,7 +225,8 @@ async fn the_dialogs_of_a_pipeline_say_what_then_happens() {
 
     browser.open(&server.url("/p/bakery/orders/storefront-canary?dialog=edit&of=storefront-canary")).await;
     browser.fill("[name='soak.storefront-staging-kiosk']", "600\u{e004}").await;
-    browser.sees("dialog", &["keeps a soak of 900s in storefront-staging-kiosk"]).await;
+    browser.sees("dialog", &["changes from 900s to 600s", "keeps a soak of 900s in storefront-staging-kiosk"]).await;
     browser.confirm("Save").await;
+    browser.sees("#toast", &["Done; the soak in storefront-staging-kiosk changes"]).await;
     browser.sees("[data-key=next]", &["Older gates", "keeps a soak of 900s"]).await;
 }

@@ -212,6 +212,7 @@ async fn upgrading(tour: &Tour) {
     assert!(!closed.contains("Skip") && !closed.contains("Not started"), "{closed}");
     tour.act("Resume", "upgraded from now on", "Resume").await;
     tour.act("Cancel run", "is deleted", "Cancel the run").await;
+    browser.sees("#toast", &["Cancel ovens-winter", "Done"]).await;
 
     browser.click(".side", "", "Plans").await;
     browser.sees("li.item", &["ovens", "4 groups", "from v1.4.0 to v2.0.0"]).await;
@@ -229,6 +230,7 @@ async fn upgrading(tour: &Tour) {
     tour.audit().await;
     browser.confirm("Start a run").await;
     browser.sees(".title", &["ovens-spring", "Suspended"]).await;
+    browser.sees("#toast", &["Start a run", "Done"]).await;
     assert_eq!(api.get("/upgrade/plans").await.ok()["total"], 1);
     let etag = api.get("/upgrade/plans/ovens").await.ok()["etag"].take();
     let again = api.post("/upgrade/plans/ovens/runs", etag.as_str().unwrap(), json!({"name": "ovens-spring"})).await;

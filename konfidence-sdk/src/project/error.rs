@@ -85,6 +85,10 @@ pub enum ProjectError {
         names: Vec<String>,
         /// Whether the promotion would undo a hotfix. If so, `names` includes that hotfix.
         undoes_hotfix: bool,
+        /// The risks that need consent, in one sentence.
+        risks: String,
+        /// A comment that accepts the risks, such as `replaces api=1.4.1`.
+        example: String,
         /// The error message, which describes each risk and suggests an approval comment that accepts the risks.
         message: String,
     },

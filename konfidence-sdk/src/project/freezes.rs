@@ -121,15 +121,23 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let mut entry = self.entry(request.is_dry_run);
         let repeats = entry.notice_repeats();
         let policy = entry.policies().unfreeze(&self.name, target, &request.author.name).await?;
-        let recorded = repeats.recorded_policy(policy).await.with_warnings(entry.other_freezes(target).await);
+        let (recorded, frozen) = (repeats.recorded_policy(policy).await, entry.other_freezes(target).await);
+        let texts = |all: Vec<(String, String)>| all.into_iter().map(|(_, text)| text).collect::<Vec<_>>();
+        #[cfg(feature = "git")]
+        let released = released.map(|mut released| {
+            released.retain(|(name, _)| frozen.iter().flatten().all(|(other, _)| other != name));
+            texts(released)
+        });
+        let recorded = recorded.with_warnings(frozen.map(texts));
         #[cfg(feature = "git")]
         let recorded = recorded.with_warnings(released);
         Ok(recorded)
     }
 
     /// Returns a sentence about each version that waits for no person, but for the gates of `target` or for its source.
+    /// Each comes after the name of its Stage.
     #[cfg(feature = "git")]
-    async fn behind_gates(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
+    async fn behind_gates(&self, target: &PolicyTarget) -> Result<Vec<(String, String)>, ProjectError> {
         let table = self.versions().await?.unwrap_or_default();
         let mut sentences = Vec::new();
         for row in table.rows.iter().filter(|row| target.includes_team(row.team.as_deref())) {
@@ -138,7 +146,9 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
                 let waiting =
                     cell.next.iter().filter(|next| matches!(next.state, State::WaitsForGates | State::WaitsForSource));
                 sentences.extend(waiting.map(|next| {
-                    format!("{} {} now goes to {stage}, unless another gate holds it", row.name, next.version)
+                    let text =
+                        format!("{} {} now goes to {stage}, unless another gate holds it", row.name, next.version);
+                    (cell.stage_name.clone(), text)
                 }));
             }
         }
@@ -203,13 +213,14 @@ impl Entry<'_> {
         Ok(warnings)
     }
 
-    async fn other_freezes(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
+    /// Returns the name of each Stage that is still frozen, with a sentence about that freeze.
+    async fn other_freezes(&self, target: &PolicyTarget) -> Result<Vec<(String, String)>, ProjectError> {
         let mut warnings = Vec::new();
         for gates in self.gates_of(target).await? {
             let freezes = gates.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
-            warnings.extend(
-                freezes.map(|gate| format!("by policy {}, {} is still {}", gate.policy, gates.stage, gate.message)),
-            );
+            let texts =
+                freezes.map(|gate| format!("by policy {}, {} is still {}", gate.policy, gates.stage, gate.message));
+            warnings.extend(texts.map(|text| (gates.stage.name.clone(), text)));
         }
         Ok(warnings)
     }

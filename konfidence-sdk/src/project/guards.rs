@@ -59,9 +59,16 @@ impl Risk {
         let risks = statements.join("; ");
         let mut example: Vec<_> = example.collect();
         example.dedup();
-        let example_comment = example.join(", ");
-        let message = format!("{risks}: {remedy}, as in -m '{example_comment}'");
-        Some(ProjectError::ConsentRequired { promotion: promotion.clone(), names, undoes_hotfix, message })
+        let example = example.join(", ");
+        let message = format!("{risks}: {remedy}, as in -m '{example}'");
+        Some(ProjectError::ConsentRequired {
+            promotion: promotion.clone(),
+            names,
+            undoes_hotfix,
+            risks,
+            example,
+            message,
+        })
     }
 }
 

@@ -53,6 +53,14 @@ fn unfreeze_names_the_version_that_it_releases() {
 }
 
 #[test]
+fn unfreeze_does_not_name_a_version_that_another_freeze_holds() {
+    let shop = frozen(&anna());
+    block_on(shop.project().freeze_landscape("prod", &anna())).unwrap();
+    let warnings = block_on(shop.project().unfreeze_landscape("prod", &anna())).unwrap().warnings;
+    assert!(matches!(&warnings[..], [only] if only.contains("prod/cart is still")), "{warnings:?}");
+}
+
+#[test]
 fn a_freeze_lasts_as_long_as_its_request_says() {
     let shop = frozen(&anna().lasting(GoDuration::from_secs(7 * 60)));
     assert_eq!(prod_later(&shop), "1.1.0");

@@ -111,6 +111,53 @@ fn g68_a_rollback_and_the_end_of_its_hold_do_what_their_rehearsals_announce() {
         "cart in prod follows dev again",
     ];
     assert_eq!(texts(&block_on(dry.outlook_of_flow(&flow)).unwrap()), expected);
+
+    block_on(shop.project().freeze(PROD, &anna())).unwrap();
+    prod_later(&shop, "cart");
+    let dry = rehearsal(&shop);
+    block_on(dry.release(&flow, &anna())).unwrap();
+    assert_eq!(block_on(dry.outlook_of_flow(&flow)).unwrap()[1].text, "it waits for a gatekeeper");
+}
+
+#[test]
+fn g69_an_approved_version_comes_before_a_newer_one_and_keeps_its_risks() {
+    let shop = shop();
+    block_on(shop.commit(PROD, "1.1.1")).unwrap();
+    prod_later(&shop, "cart");
+    block_on(shop.project().freeze(PROD, &anna())).unwrap();
+    // Both would replace the hotfix, so they need an approval.
+    build(&shop, "cart", "1.2.0");
+    let review = block_on(shop.project().candidates(PROD)).unwrap().remove(0);
+    block_on(shop.project().approve_version(PROD, &review.version, &anna())).unwrap();
+    build(&shop, "cart", "1.3.0");
+    let held = block_on(shop.project().held(PROD)).unwrap();
+    let vectors: Vec<_> = held.iter().map(|held| &*held.vector).collect();
+    assert_eq!(vectors, ["git//versions:cart=1.2.0", "git//versions:cart=1.3.0"]);
+
+    let start = "the release of cart 1.2.0 to prod starts at once";
+    let risk = "the hotfix cart 1.1.1 in this stage is lost, unless 1.2.0 has the same fix";
+    let dry = rehearsal(&shop);
+    block_on(dry.override_gates(PROD, Some(&review.promotion), &["emergency"], &anna())).unwrap();
+    let overridden = block_on(dry.outlook(&review.promotion)).unwrap();
+    assert_eq!(texts(&overridden[1..]), [start, "a newer version has arrived: 1.3.0", risk]);
+    let dry = rehearsal(&shop);
+    block_on(dry.unfreeze(PROD, &anna())).unwrap();
+    let unfrozen = block_on(dry.outlook_of_stages("prod", None)).unwrap();
+    assert_eq!(texts(&unfrozen), [start, &format!("for cart in prod, {risk}")]);
+}
+
+#[test]
+fn g68_a_rollback_does_not_say_that_it_replaces_its_own_version() {
+    let shop = shop();
+    block_on(shop.project().freeze(PROD, &anna())).unwrap();
+    build(&shop, "cart", "1.2.0");
+    let flow = "cart-to-prod";
+    block_on(shop.project().promote(flow, "git//versions:cart=1.0.0", &anna())).unwrap();
+    prod_later(&shop, "cart");
+    let dry = rehearsal(&shop);
+    let rollback = block_on(dry.roll_back(PROD, None, &anna())).unwrap().promotion;
+    let outlook = block_on(dry.outlook(rollback.metadata.name.as_ref().unwrap())).unwrap();
+    assert!(texts(&outlook).contains(&"it replaces 1.2.0, which waits"), "{:?}", texts(&outlook));
 }
 
 #[test]

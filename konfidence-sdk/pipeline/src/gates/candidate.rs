@@ -23,13 +23,21 @@ pub(crate) fn newest<'a>(order: &Order, preparations: &'a [Arc<Preparation>]) ->
     own.filter(|it| it.is_ready()).max_by_key(|it| it.spec.sequence)
 }
 
+/// Names an upstream stage as a gate, with its soak if it has one.
+pub(crate) fn as_gate(after: &After) -> String {
+    match after.soak_seconds {
+        0 => format!("{} as an upstream stage", after.order),
+        soak => format!("a soak of {soak}s in {}", after.order),
+    }
+}
+
 /// Names the gates that `order` has now and `preparation` was rendered without, as the end of a sentence about it (K35).
 pub(crate) fn lacking(order: &Order, preparation: &Preparation) -> Option<String> {
     let (now, then) = (order.gates(), &preparation.spec.promotion);
     let is_covered =
         |it: &&After| then.after.iter().any(|old| old.order == it.order && old.soak_seconds >= it.soak_seconds);
     let stages = now.after.iter().filter(|it| !is_covered(it));
-    let mut gates: Vec<_> = stages.map(|it| format!("a soak of {}s in {}", it.soak_seconds, it.order)).collect();
+    let mut gates: Vec<_> = stages.map(as_gate).collect();
     if now.checks.as_ref().is_some_and(|checks| checks.vulnerabilities.is_some()) && now.checks != then.checks {
         gates.push("the vulnerability check".to_owned());
     }

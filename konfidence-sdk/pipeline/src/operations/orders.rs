@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::kernel::{Reader, Seen, operate};
+use konfidence_sdk_core::kernel::{Fact, FactState, Reader, Seen, operate};
 use konfidence_sdk_core::store::{Key, ObjectStore, Patch};
 use konfidence_types::pipeline::{After, Mode, NameRef, Order, OrderSpec, Serving};
 
 use super::Refusal;
+use crate::gates::candidate::as_gate;
 use crate::orders::stages::flaw;
 
 fn set(spec: &mut OrderSpec, mode: Mode, after: &[After]) {
@@ -40,8 +41,36 @@ pub async fn create_order<S: ObjectStore<Order> + ?Sized>(
     Ok(store.create(&order).await?)
 }
 
+/// Returns a fact of the topic `change` for each difference of `mode` and `after` from what `order` has.
+fn changes(order: &Order, mode: Mode, after: &[After]) -> Vec<Fact> {
+    let change = |state, id: &str, text: String| Fact::new("change", state, text).detail("id", id);
+    let mut facts = Vec::new();
+    if order.mode() != mode {
+        let what = if mode == Mode::Manual { "only what a user promotes" } else { "its newest Preparation by itself" };
+        facts.push(change(FactState::Note, "mode", format!("from now on, the Order deploys {what}")));
+    }
+    for new in after.iter().filter(|new| !order.after().contains(new)) {
+        let text = match order.after().iter().find(|old| old.order == new.order) {
+            Some(old) => {
+                format!("the soak in {} changes from {}s to {}s", new.order, old.soak_seconds, new.soak_seconds)
+            }
+            None => format!("the Order gets {}", as_gate(new)),
+        };
+        facts.push(change(FactState::Note, &format!("after {}", new.order), text));
+    }
+    for old in order.after().iter().filter(|old| after.iter().all(|new| new.order != old.order)) {
+        let rest = if after.is_empty() { ", or after any other stage" } else { "" };
+        let text = format!("the Order no longer runs after {}{rest}", old.order);
+        facts.push(change(FactState::Blocked, &format!("after {}", old.order), text));
+    }
+    if facts.is_empty() && order.after() != after {
+        facts.push(change(FactState::Note, "after", "the upstream stages are listed in another order".into()));
+    }
+    facts
+}
+
 /// Sets the mode and the upstream stages of an Order, if it `is_unchanged`. Every other field stays.
-/// Returns the Order, and whether it had to be written.
+/// Returns the Order, and a fact for each change. Without any, nothing was written.
 ///
 /// # Errors
 /// [`Refusal::OrderNotFound`], [`Refusal::Changed`] and [`Refusal::InvalidPipeline`].
@@ -51,15 +80,16 @@ pub async fn edit_order<S: ObjectStore<Order> + ObjectStore<Serving> + ?Sized>(
     mode: Mode,
     after: &[After],
     is_unchanged: &(dyn Fn(&Order, Option<&Serving>) -> bool + Sync),
-) -> Result<(Arc<Order>, bool), Refusal> {
+) -> Result<(Arc<Order>, Vec<Fact>), Refusal> {
     operate(|| async {
         let order = store.get_live(key).await?.ok_or_else(|| Refusal::OrderNotFound { order: key.clone() })?;
         let serving = Seen::from_read(store.get_live(&Key::<Serving>::new(key.namespace(), key.name())).await)?;
         if !is_unchanged(&order, serving.found().map(|serving| &**serving)) {
             return Err(Refusal::Changed { order: key.clone() });
         }
-        if order.mode() == mode && order.after() == after {
-            return Ok(Ok((order, false)));
+        let changes = changes(&order, mode, after);
+        if changes.is_empty() {
+            return Ok(Ok((order, changes)));
         }
         let mut edited = Order::clone(&order);
         set(&mut edited.spec, mode, after);
@@ -67,7 +97,7 @@ pub async fn edit_order<S: ObjectStore<Order> + ObjectStore<Serving> + ?Sized>(
             ensure_valid(store, &edited).await?;
         }
         let patch = Patch::edit(&*order, |order| *order = edited);
-        Ok(store.patch(key, &patch).await.map(|order| (order, true)))
+        Ok(store.patch(key, &patch).await.map(|order| (order, changes)))
     })
     .await
 }

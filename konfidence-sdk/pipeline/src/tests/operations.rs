@@ -122,6 +122,35 @@ fn k126_the_outlook_names_a_freeze_and_the_soak_that_a_queued_preparation_keeps(
 }
 
 #[test]
+fn k126_the_outlook_of_an_older_preparation_goes_back_and_names_no_empty_soak() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.stage("prod", manual(after(&[])));
+    world.change();
+    world.promote("prod", 2);
+    world.stage("prod", manual(after(&[("dev", 0)])));
+    let (old, new) = (world.name("prod", 1), world.name("prod", 2));
+    let facts = block_on(outlook(&world.store, &key("prod"), Some(&old), world.now())).unwrap();
+    assert!(facts[0].text.starts_with(&format!("prod goes back from {new} to {old}")), "{facts:?}");
+    assert!(facts.iter().any(|fact| fact.text.contains("asked for dev as an upstream stage")), "{facts:?}");
+}
+
+#[test]
+fn k127_an_edit_names_its_changes() {
+    let world = World::with_soak(60);
+    let edit = |mode, after: &[After]| {
+        let (_, changes) = block_on(edit_order(&world.store, &key("prod"), mode, after, &|_, _| true)).unwrap();
+        changes.into_iter().map(|change| change.text).collect::<Vec<_>>()
+    };
+    let dev = [After::new("dev", 10)];
+    assert_eq!(edit(Mode::Automatic, &dev), ["the soak in dev changes from 60s to 10s"]);
+    assert_eq!(edit(Mode::Automatic, &dev), [""; 0]);
+    assert_eq!(edit(Mode::Automatic, &[]), ["the Order no longer runs after dev, or after any other stage"]);
+    let both = ["from now on, the Order deploys only what a user promotes", "the Order gets a soak of 10s in dev"];
+    assert_eq!(edit(Mode::Manual, &dev), both);
+}
+
+#[test]
 fn k127_an_order_that_would_close_a_cycle_is_refused() {
     let mut world = World::with_soak(0);
     world.stage("edge", after(&[("prod", 0), ("new", 0)]));

@@ -222,7 +222,7 @@ impl Pipelines {
 fn outdated(order: &Order, preparation: &Preparation) -> Option<String> {
     let (now, then) = (order.gates().after, &preparation.spec.promotion.after);
     let kept = then.iter().filter(|it| !now.contains(it));
-    let kept: Vec<_> = kept.map(|it| format!("a soak of {}s in {}", it.soak_seconds, it.order)).collect();
+    let kept: Vec<_> = kept.map(crate::gates::candidate::as_gate).collect();
     lacking(order, preparation)
         .or_else(|| (!kept.is_empty()).then(|| format!("keeps {}, as it was rendered", kept.join(" and "))))
 }

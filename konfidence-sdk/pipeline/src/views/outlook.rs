@@ -58,8 +58,13 @@ pub async fn outlook<S: ViewStore + ?Sized>(
 
     let id = format!("Order/{} {name}", order.name());
     let version = counted.version().unwrap_or_else(|| short(&counted.spec.product_revision));
-    let target = fact("target", Note, &id, format!("{name} ({version}) goes to {}", order.name()));
-    if stage.serving().and_then(|it| it.deployed()).is_some_and(|entry| entry.preparation_name == name) {
+    let deployed = stage.serving().and_then(|it| it.deployed());
+    let text = match deployed.filter(|entry| entry.sequence > counted.spec.sequence) {
+        Some(newer) => format!("{} goes back from {} to {name} ({version})", order.name(), newer.preparation_name),
+        None => format!("{name} ({version}) goes to {}", order.name()),
+    };
+    let target = fact("target", Note, &id, text);
+    if deployed.is_some_and(|entry| entry.preparation_name == name) {
         return Ok(vec![target, fact("start", Active, &id, "it is deployed")]);
     }
     let is_candidate = candidate.as_deref() == Some(name);

@@ -8,14 +8,15 @@ use konfidence_sdk_core::list;
 use konfidence_sdk_core::marks::ledger::Ledger;
 use konfidence_sdk_core::marks::rollbacks::{ROLLBACK_FROM, in_git};
 use konfidence_sdk_core::marks::{Marked, ROLLBACK, is_rolled_back};
-use konfidence_sdk_core::policy::{GateKind, GateState, RolloutState};
+use konfidence_sdk_core::policy::{GateKind, GateState, RolloutState, StageGates};
 use konfidence_sdk_core::promotion::{Overrule, Phase, requires_approval};
 use konfidence_sdk_core::release::eligibility::consent::version_of;
 use konfidence_sdk_core::release::versions::in_words;
+use konfidence_sdk_git::project::internal::{Concerns, LandscapeStage};
 use konfidence_types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 
-use super::internal::is_of_app;
+use super::internal::{is_of_app, is_through_git};
 use crate::kernel::FactState::{self, Active, Blocked, Failed, Note, Waiting};
 use crate::kernel::{Fact, Remedy};
 use crate::project::Place;
@@ -34,6 +35,23 @@ pub fn version_in(stage: &Stage, vector: &str) -> String {
     let Some(named) = Ledger::of(stage).name(vector) else { return version_of(vector).into() };
     let own = named.strip_prefix(&format!("{} ", stage.name_any())).filter(|rest| !rest.contains(' '));
     own.unwrap_or(&named).into()
+}
+
+/// Returns a `warning` for each danger to data and each lost hotfix that the review of `vector` has. Whoever lets a
+/// release start may not be the one who has approved it.
+pub(super) fn risks(vector: &str, landscape: &str, stage: &Arc<Stage>, source: Option<&LandscapeStage>) -> Vec<Fact> {
+    if !is_through_git(stage) {
+        return Vec::new();
+    }
+    let Concerns { dangers, hotfixes, .. } =
+        Concerns::of(vector, &LandscapeStage::new(landscape, stage.clone()), source);
+    let id = format!("risk {landscape}/{}", stage.name_any());
+    dangers.into_iter().chain(hotfixes).map(|text| effect("warning", Blocked, &id, text).reason("Risk")).collect()
+}
+
+/// Returns a `wait` for each closed freeze or window, which hold whatever comes to the Stage.
+pub(super) fn closed_to_all(gates: &StageGates) -> Vec<Fact> {
+    closed_gates(gates.gates.iter().filter(|gate| matches!(gate.kind, GateKind::Freeze | GateKind::Window)))
 }
 
 /// Returns a `wait` for each name among the `gates` that do not pass, with those gates below it.
@@ -149,6 +167,12 @@ impl<'a> Destination<'a> {
         )
     }
 
+    /// Says whose `warning` it is, for a list of several Stages.
+    pub(super) fn naming(&self, mut warning: Fact) -> Fact {
+        warning.text = format!("for {}, {}", self.title(), warning.text);
+        warning
+    }
+
     pub(super) fn offered(&self, vector: &str) -> Fact {
         self.about("note", Note, vector, format!("{} starts once its gates are open", self.release(vector)))
     }
@@ -205,7 +229,23 @@ impl<'a> Destination<'a> {
         own.until(wait.until)
     }
 
-    pub(super) fn supersedes(&self, superseded: &[&Arc<VectorPromotion>]) -> Option<Fact> {
+    /// Names the newest of the `others` that has arrived after `promotion`, and still waits.
+    pub(super) fn newer<'p>(
+        &self,
+        promotion: &VectorPromotion,
+        others: impl Iterator<Item = &'p Arc<VectorPromotion>>,
+    ) -> Option<Fact> {
+        let is_open = |it: &VectorPromotion| !it.has(&ROLLBACK) && !Phase::of_promotion(it).is_terminal();
+        let newest = others.filter(|other| is_open(other)).max_by_key(|other| other.spec.sequence)?;
+        let (own, other) = (&promotion.spec, &newest.spec);
+        (is_open(promotion) && other.sequence > own.sequence && other.vector != own.vector)
+            .then(|| note("newer", format!("a newer version has arrived: {}", self.version(&other.vector))))
+    }
+
+    pub(super) fn supersedes(&self, vector: &str, mut superseded: Vec<&Arc<VectorPromotion>>) -> Option<Fact> {
+        // An app's users cannot tell two promotions of one version apart.
+        superseded.retain(|other| !self.is_app || self.version(&other.spec.vector) != self.version(vector));
+        superseded.sort_by_key(|other| other.spec.sequence);
         let name = |other: &&Arc<VectorPromotion>| {
             if self.is_app { self.version(&other.spec.vector) } else { format!("#{}", other.spec.sequence) }
         };

@@ -8,15 +8,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk_core::marks::{MARK, Marked, ROLLBACK, is_active};
-use konfidence_sdk_core::policy::{GateKind, GateState, PromotionGates, StageGates, StageName};
-use konfidence_sdk_core::promotion::{FlowSummary, Inbox, Phase, Refusal, Snapshot, load};
+use konfidence_sdk_core::policy::{GateState, PromotionGates, StageGates, StageName};
+use konfidence_sdk_core::promotion::{
+    FlowSummary, Inbox, Phase, Refusal, Snapshot, conditions_of, gate_is_open, load, needs_approval,
+};
 use konfidence_types::policy::PolicyTarget;
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig};
 use kube::ResourceExt;
 
-use super::StageState;
-use super::effects::{Destination, closed_gates, note};
+use super::decisions::lacks_votes;
+use super::effects::{Destination, closed_gates, closed_to_all, note, risks};
 use super::internal::is_through_git;
+use super::{LandscapeStage, StageState};
 use crate::kernel::{Fact, FactState};
 use crate::project::entry::Entry;
 use crate::project::{Place, Project, ProjectError, ReleaseStore};
@@ -28,8 +31,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Says what happens next to the promotion named `promotion`. Writes nothing.
     ///
     /// The first fact has the topic `target`, and names the Stage and the version. A `wait` follows for each thing that
-    /// holds the promotion, or a `start` if nothing does. Facts of the topic `note` name what it supersedes, and the
-    /// hold that it begins or ends. The detail `id` identifies a fact, whatever its wording.
+    /// holds the promotion, or a `start` if nothing does. Facts of the topic `note` name what it supersedes, a newer
+    /// version, and the hold that it begins or ends. A `warning` names a danger to data or a lost hotfix. The detail `id` identifies a fact, whatever its wording.
     ///
     /// # Errors
     /// [`ProjectError::Promotion`] if the promotion does not exist, and [`ProjectError::Store`] if a read fails.
@@ -38,7 +41,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     }
 
     /// Returns a `start` for each release that nothing holds any more in the Stage `name` of `landscape`, or with `None`
-    /// in all its Stages. A version that only waits for its source gets a `note`. Writes nothing.
+    /// in all its Stages. A version that only waits for its source gets a `note`. Their warnings follow. Writes nothing.
     ///
     /// # Errors
     /// [`ProjectError::Store`] if a read fails.
@@ -73,6 +76,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let mut facts = vec![to.rollout(vector)];
         facts.extend(closed_gates(gates_of_started(&gates, &stage, vector)));
         facts.extend(gates.rollout.iter().filter_map(|rollout| to.next_step(rollout)));
+        facts.extend(risks(vector, place.landscape, &stage, None));
         Ok(facts)
     }
 
@@ -87,15 +91,14 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         if let Some(promotion) = gates.promotions.first().filter(|_| is_active(&stage)) {
             return self.outlook(&promotion.name).await;
         }
-        let timed = gates.gates.iter().filter(|gate| matches!(gate.kind, GateKind::Freeze | GateKind::Window));
         let mut facts = vec![Destination::new(place, Some(&stage)).rollout(&stage.spec.vector)];
-        facts.extend(closed_gates(timed));
+        facts.extend(closed_to_all(&gates));
         facts.push(note("again", "it begins again at its first step"));
         Ok(facts)
     }
 
     /// Returns the promotions to `place` that a closed gate holds, also those that have started and that git has yet to
-    /// get. Rollbacks come first, and then the newest. Writes nothing.
+    /// get. Rollbacks come first, then those that need no further approval, and otherwise the newest. Writes nothing.
     ///
     /// # Errors
     /// Fails in the same cases as [`gates`](Self::gates).
@@ -108,9 +111,11 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
             let key = Key::<VectorPromotion>::new(&self.name, &own.name);
             // A release that has started may have lost its promotion.
             let promotion = if own.name.is_empty() { None } else { self.store.get(&key).await? };
-            held.push((promotion.is_some_and(|promotion| promotion.has(&ROLLBACK)), own));
+            let is_rollback = promotion.as_ref().is_some_and(|promotion| promotion.has(&ROLLBACK));
+            let lacks_approval = promotion.is_some_and(|it| !gate_is_open(conditions_of(&it), needs_approval(&it)));
+            held.push(((!is_rollback, lacks_approval || lacks_votes(&own.gates)), own));
         }
-        held.sort_by_key(|(is_rollback, _)| !is_rollback);
+        held.sort_by_key(|(rank, _)| *rank);
         Ok(held.into_iter().map(|(_, own)| own).collect())
     }
 }
@@ -148,13 +153,25 @@ impl Entry<'_> {
 
         let names = explanation.about("supersedes").filter_map(|fact| fact.details.get("promotions")?.as_array());
         let names: Vec<_> = names.flatten().filter_map(|name| name.as_str()).collect();
-        let mut superseded: Vec<_> = flow.members().filter(|other| names.contains(&&*other.name_any())).collect();
-        superseded.sort_by_key(|other| other.spec.sequence);
-        let replaced = to.supersedes(&superseded);
+        let superseded = flow.members().filter(|other| names.contains(&&*other.name_any())).collect();
+        let (replaced, newer) =
+            (to.supersedes(&promotion.spec.vector, superseded), to.newer(&promotion, flow.members()));
         // The hold that it ends is the one that the flow has without it.
         flow.promotions.retain(|other| other.name_any() != name);
         let hold = to.hold(&promotion, FlowSummary::of(&flow).and_then(|summary| summary.hold));
-        Ok([to.target(&promotion)].into_iter().chain(waits).chain(start).chain(replaced).chain(hold).collect())
+        let mut facts: Vec<_> = [to.target(&promotion)].into_iter().chain(waits).chain(start).collect();
+        facts.extend([replaced, newer, hold].into_iter().flatten());
+        if let Some(stage) =
+            stage.as_ref().filter(|it| is_through_git(it) && !Phase::of_promotion(&promotion).is_terminal())
+        {
+            let (spec, mut source) = (&promotion.spec, None);
+            if let Some(landscape) = &spec.source.landscape {
+                source =
+                    self.place(landscape, &spec.source.name).await?.stage.map(|it| LandscapeStage::new(landscape, it));
+            }
+            facts.extend(risks(&spec.vector, &spec.target.landscape, stage, source.as_ref()));
+        }
+        Ok(facts)
     }
 
     async fn outlook_of_stages(&self, target: &PolicyTarget) -> Outlook {
@@ -187,6 +204,7 @@ impl Entry<'_> {
             let is_on_its_way = has_no_users || gates.uncommitted.iter().any(|release| release.vector == *vector);
             if is_on_its_way && gates_of_started(&gates, &stage, vector).all(GateState::passes) {
                 facts.push(to.start(vector));
+                facts.extend(risks(vector, landscape, &stage, None).into_iter().map(|risk| to.naming(risk)));
             }
         }
         facts.sort_by_key(|fact| fact.topic != "start");
@@ -194,7 +212,7 @@ impl Entry<'_> {
     }
 
     /// Returns the `start` of the first of `promotions` that waits for nothing. Those before it that only wait for their
-    /// source are added to `notes`.
+    /// source are added to `notes`, and so are the warnings of both.
     async fn first_to_start(
         &self,
         to: &Destination<'_>,
@@ -203,12 +221,15 @@ impl Entry<'_> {
     ) -> Result<Option<Fact>, ProjectError> {
         for promotion in promotions {
             let facts = Box::pin(self.outlook(&promotion.name_any())).await?;
+            let warnings = facts.iter().filter(|fact| fact.topic == "warning").map(|fact| to.naming(fact.clone()));
             if let Some(start) = facts.iter().find(|fact| fact.topic == "start") {
+                notes.extend(warnings);
                 return Ok(Some(start.clone()));
             }
             let mut waits = facts.iter().filter(|fact| fact.topic == "wait");
             if waits.all(|wait| matches!(wait.reason, "SourceNotActive" | "Soaking")) {
                 notes.push(to.after_source(promotion));
+                notes.extend(warnings);
             }
         }
         Ok(None)
@@ -235,6 +256,10 @@ impl Entry<'_> {
             newest.get_or_insert(facts);
         }
         let mut facts = created.map(|vector| to.creation(&config, vector)).or(newest).unwrap_or_default();
+        if created.is_some() && stage.is_some_and(|stage| stage.has(&MARK)) {
+            let (_, gates) = Box::pin(self.stage_with_gates((&config.spec.target).into())).await?;
+            facts.splice(1..1, closed_to_all(&gates));
+        }
         facts.push(follows);
         Ok(facts)
     }
