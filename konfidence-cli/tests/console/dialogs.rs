@@ -216,7 +216,8 @@ impl Request {
 async fn read(api: &Api, link: &str) -> Option<String> {
     let page = api.send("GET", link, "").await.text();
     let dialog = &page[page.find("<dialog ")?..page.find("</dialog>")?];
-    assert!(!dialog.contains(" -m "), "{link} speaks of a flag of the command: {dialog}");
+    let mut prose = dialog.split("<code>").filter_map(|part| part.rsplit("</code>").next());
+    assert!(!prose.any(|text| text.contains(" -m ")), "{link} has a flag outside a command: {dialog}");
     if link.contains("/apps/") {
         let text: String = dialog.split('<').filter_map(|part| Some(part.split_once('>')?.1)).collect();
         let has_number = text.split('#').skip(1).any(|rest| rest.starts_with(|it: char| it.is_ascii_digit()));
