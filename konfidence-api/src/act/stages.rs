@@ -3,26 +3,54 @@
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::kernel::{Classified, FactState};
+use konfidence_sdk::project::versions::internal::effect;
 use konfidence_sdk::project::{Endorsed, Place, Project, ProjectError, Request};
-use konfidence_sdk::types::policy::{Author, GateRecord, StagePolicy};
+use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
 use serde_json::Value;
 
 use super::Done;
-use super::outlook::{Subject, consent};
+use super::outlook::Subject;
 use super::perform::{Performed, Performer, Refused, done, recorded};
 use super::store::Acting;
 use crate::auth::{Resource, Right};
 use crate::read::flow_tag;
+
+/// Which of the freezes of a Stage is meant. The narrowest comes first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Extent {
+    Stage,
+    /// That of this team's apps in the Stage's Landscape.
+    Team(String),
+    Landscape,
+}
+
+impl Extent {
+    pub(crate) fn of(target: &PolicyTarget) -> Self {
+        match &target.team {
+            _ if !target.stages.is_empty() => Self::Stage,
+            Some(team) => Self::Team(team.clone()),
+            None => Self::Landscape,
+        }
+    }
+
+    /// Returns the value of a dialog's parameter `in`.
+    pub(crate) fn parameter(&self) -> &'static str {
+        match self {
+            Self::Stage => "stage",
+            Self::Team(_) => "team",
+            Self::Landscape => "landscape",
+        }
+    }
+}
 
 pub(crate) enum StageOperation {
     Freeze {
         reason: String,
         whole_landscape: bool,
     },
-    Unfreeze {
-        whole_landscape: bool,
-    },
+    Unfreeze(Extent),
     Override {
         promotion: Option<String>,
         vector: Option<String>,
@@ -66,7 +94,7 @@ impl StageOperation {
     pub(super) fn route(&self) -> &'static str {
         match self {
             Self::Freeze { .. } => "/projects/{project}/stages/{landscape}/{name}/freeze",
-            Self::Unfreeze { .. } => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
+            Self::Unfreeze(_) => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
             Self::Override { .. } => "/projects/{project}/stages/{landscape}/{name}/override",
             Self::Report { .. } => "/projects/{project}/stages/{landscape}/{name}/report",
             Self::Pause { .. } => "/projects/{project}/stages/{landscape}/{name}/pause",
@@ -81,7 +109,7 @@ impl StageOperation {
         let (policies, promotions) = (Resource::of::<StagePolicy>(), Resource::of::<VectorPromotion>());
         let (record, patch) = (Resource::of::<GateRecord>().right("create"), Resource::of::<Stage>().right("patch"));
         match self {
-            Self::Freeze { .. } | Self::Unfreeze { .. } => vec![policies.right("create"), policies.right("patch")],
+            Self::Freeze { .. } | Self::Unfreeze(_) => vec![policies.right("create"), policies.right("patch")],
             Self::Override { .. } => vec![policies.right("override"), record],
             Self::Report { .. } => vec![record],
             Self::Pause { .. } | Self::Continue { .. } => vec![promotions.right("approve"), record],
@@ -102,6 +130,13 @@ impl StageOperation {
             _ => None,
         }
     }
+}
+
+/// Adds the warning that asks for `names` in the comment. Its `text` has the risks, so those of the outlook are left out.
+fn with_consent(mut done: Done<Value>, (names, text): (Vec<String>, String)) -> Done<Value> {
+    done.effects.retain(|effect| effect.reason != "Risk");
+    done.effects.push(effect("warning", FactState::Blocked, format!("consent {}", names.join(" ")), text));
+    done
 }
 
 impl Performer<'_> {
@@ -128,13 +163,13 @@ impl Performer<'_> {
         let request = request.dry_run(is_dry && !self.store.is_rehearsal());
         let (mut approved, mut warning) = (project.approve(name, &request).await, None);
         // A page asks what the approval would do before there is a comment.
-        if let Err(ProjectError::ConsentRequired { names, message, .. }) = &approved
+        if let Err(ProjectError::ConsentRequired { names, risks, example, .. }) = &approved
             && is_dry
         {
             if !self.store.is_rehearsal() {
                 return Ok(Done::of(Value::Null));
             }
-            warning = Some(consent(names, message));
+            warning = Some((names.clone(), self.asking(risks, example)));
             let consenting = request.consenting_to(names);
             // The warning has the risks.
             approved = project.approve(name, &consenting).await.map(|mut endorsed| {
@@ -146,8 +181,25 @@ impl Performer<'_> {
             Ok(endorsed) if !endorsed.changed && is_dry => {
                 Err(Refused { code: "AlreadyVoted", message: "you have voted for it already".into() }.into())
             }
-            Ok(endorsed) => Ok(self.endorsed(endorsed).await.with(Ok::<_, ProjectError>(Vec::from_iter(warning)))),
-            Err(refusal) => self.once(Err(refusal.into()), |status| Some(&status.approval.as_ref()?.approved_by)).await,
+            Ok(endorsed) => Ok(warning.into_iter().fold(self.endorsed(endorsed).await, with_consent)),
+            Err(refusal) => {
+                self.once(Err(self.worded(refusal)), |status| Some(&status.approval.as_ref()?.approved_by)).await
+            }
+        }
+    }
+
+    /// Names the `risks`, and what to type to accept them. The SDK's own message names a flag of the command.
+    fn asking(&self, risks: &str, example: &str) -> String {
+        let field = self.action.operation.comment().map_or("comment", |(field, _)| field);
+        format!("{risks}; to accept that, type \"{example}\" into the {field}")
+    }
+
+    fn worded(&self, refusal: ProjectError) -> Box<dyn Classified> {
+        match &refusal {
+            ProjectError::ConsentRequired { risks, example, .. } => {
+                Refused { code: refusal.code(), message: self.asking(risks, example) }.into()
+            }
+            _ => refusal.into(),
         }
     }
 
@@ -156,11 +208,11 @@ impl Performer<'_> {
         let request = self.request(reason);
         match self.ask_for(vector, &request).await {
             // A page asks what it would do before there is a comment.
-            Err(ProjectError::ConsentRequired { names, message, .. }) if self.store.is_dry() => {
+            Err(ProjectError::ConsentRequired { names, risks, example, .. }) if self.store.is_dry() => {
                 let promotion = self.ask_for(vector, &request.consenting_to(&names)).await?;
-                Ok(self.created(&promotion).await.with(Ok::<_, ProjectError>(vec![consent(&names, &message)])))
+                Ok(with_consent(self.created(&promotion).await, (names, self.asking(&risks, &example))))
             }
-            promoted => Ok(self.created(&promoted?).await),
+            promoted => Ok(self.created(&promoted.map_err(|refusal| self.worded(refusal))?).await),
         }
     }
 
@@ -192,15 +244,16 @@ impl Performer<'_> {
             StageOperation::Freeze { reason, .. } => {
                 return Ok(recorded(project.freeze(place, &self.request(reason)).await?));
             }
-            StageOperation::Unfreeze { whole_landscape } => {
+            StageOperation::Unfreeze(extent) => {
                 // The effects name the releases, so the warnings need not.
-                let (request, name) = (self.request("").prediction(true), (!whole_landscape).then_some(place.name));
-                let ended = match name {
-                    Some(_) => project.unfreeze(place, &request).await?,
-                    None => project.unfreeze_landscape(landscape, &request).await?,
+                let request = self.request("").prediction(true);
+                let ended = match extent {
+                    Extent::Stage => project.unfreeze(place, &request).await?,
+                    Extent::Team(team) => project.unfreeze_team(landscape, team, &request).await?,
+                    Extent::Landscape => project.unfreeze_landscape(landscape, &request).await?,
                 };
                 let policy = ended.object.clone();
-                return Ok(self.foresee(recorded(ended), Subject::Unfrozen(&policy, landscape, name), &[]).await);
+                return Ok(self.foresee(recorded(ended), Subject::Unfrozen(&policy, place, extent), &[]).await);
             }
             StageOperation::Override { promotion, vector, gates, reason, duration } => {
                 let request = duration.iter().copied().fold(about(vector, reason), Request::lasting);

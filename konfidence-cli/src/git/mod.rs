@@ -2,13 +2,16 @@
 
 pub(crate) mod apps;
 pub(crate) mod candidate;
+pub(crate) mod check;
 pub(crate) mod checkout;
 pub(crate) mod follow;
 pub(crate) mod init;
+pub(crate) mod local;
 pub(crate) mod naming;
 pub(crate) mod rollback;
 pub(crate) mod setup;
 pub(crate) mod table;
+pub(crate) mod wait;
 pub(crate) mod whole_stage;
 
 use std::path::Path;

@@ -2,15 +2,20 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
+mod approvers;
 mod generated;
 mod host;
+mod limited;
 mod onboarding;
 mod operations;
 mod outlook;
 mod patterns;
+mod phases;
 mod proposals;
 mod search;
 mod statuses;
+mod team_policies;
+mod teams;
 mod test_project;
 mod world;
 mod writes;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use konfidence_sdk_base::document::{Mistake, read_names};
+use konfidence_sdk_core::release::links::filled_url;
 use konfidence_types::git::GitField;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,7 @@ pub(crate) struct AppsEntry {
     #[serde(default)]
     pub(crate) skip_missing_stages: bool,
     /// The page with the changes of an app's source code, such as `https://github.com/acme/{app}/compare/{from}...{to}`.
+    /// `{fromCommit}` and `{toCommit}` stand for the commits within tags such as `sha-5d6e7f8`.
     pub(crate) changes: Option<String>,
     /// The keys and files that are meant to differ between stages, and that a review leaves out. `*` stands for any text.
     #[serde(default, deserialize_with = "read_names")]
@@ -210,10 +212,10 @@ impl AppsEntry {
         if self
             .changes
             .as_ref()
-            .is_some_and(|url| crate::review::filled_url(&fill(url, "app", "{"), "a", "1", "2").is_none())
+            .is_some_and(|url| filled_url(&fill(url, "app", "{"), "a", "0a1b2c3", "4d5e6f7").is_none())
         {
             let remedy = "`changes` must be an https:// URL of at most 400 characters, and may use only the \
-                placeholders {app}, {component}, {from} and {to}";
+                placeholders {app}, {component}, {from}, {to}, {fromCommit} and {toCommit}";
             return Err(Mistake::new(format!("{place}.changes"), remedy));
         }
         let is_usable = |key: &String| (1..=300).contains(&key.len()) && key.matches('*').count() <= MAX_WILDCARDS;

@@ -9,6 +9,12 @@ use konfidence_types::git::GitTarget;
 
 use super::SetupRequest;
 
+/// Returns the versions in git below a header with the stages' names.
+pub(super) fn table(expansion: &Expansion<'_>) -> Vec<Vec<String>> {
+    let stages = expansion.apps.environments.iter().map(|stage| stage.name.clone());
+    [vec![["app".into()].into_iter().chain(stages).collect()], expansion.table()].concat()
+}
+
 pub(super) fn of_changes(
     expansion: &Expansion<'_>,
     changes: &Changes,
