@@ -204,7 +204,7 @@ impl Entry<'_> {
             let is_on_its_way = has_no_users || gates.uncommitted.iter().any(|release| release.vector == *vector);
             if is_on_its_way && gates_of_started(&gates, &stage, vector).all(GateState::passes) {
                 facts.push(to.start(vector));
-                facts.extend(risks(vector, landscape, &stage, None).into_iter().map(|risk| to.naming(risk)));
+                facts.extend(risks(vector, &own.landscape, &stage, None).into_iter().map(|risk| to.naming(risk)));
             }
         }
         facts.sort_by_key(|fact| fact.topic != "start");
