@@ -119,7 +119,9 @@ fn v153_a_key_of_a_team_replaces_that_of_the_stage() {
         let plain = Apps::parse(&file(&result, "")).unwrap().unwrap();
         let (mut target, mut policy) = (plain.environments[1].target.clone(), plain.environments[1].policy.clone());
         target.app.as_mut().unwrap().team = Some("pay".into());
-        policy.iter_mut().for_each(|policy| policy.target.team = Some("pay".into()));
+        if let Some(policy) = &mut policy {
+            policy.target.team = Some("pay".into());
+        }
         let own = &apps.teams[0].environments[1];
         assert_eq!((&own.target, &own.policy), (&target, &policy), "{stage} with {of_team}");
     }
