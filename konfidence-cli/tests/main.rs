@@ -13,6 +13,7 @@ mod envoy;
 mod git;
 mod impact;
 mod kinds;
+mod lacking;
 mod pipeline;
 mod released;
 mod routing;

@@ -46,7 +46,9 @@ impl CandidateArgs {
         let (Some(stage), None) = (&self.to, &self.version) else { return Ok(None) };
         let place = Place { landscape: stage, name: app };
         let is_at_rest = cluster.in_project(async |project| {
-            Ok(project.candidates(place).await?.is_empty() && project.uncommitted(place).await?.is_none())
+            Ok::<_, ProjectError>(
+                project.candidates(place).await?.is_empty() && project.uncommitted(place).await?.is_none(),
+            )
         });
         Ok(is_at_rest.await?.then_some(place))
     }

@@ -59,12 +59,10 @@ pub(super) fn closed_gates<'a>(gates: impl IntoIterator<Item = &'a GateState>) -
     let mut waits = Vec::<Fact>::new();
     let closed: Vec<_> = gates.into_iter().filter(|gate| !gate.passes()).collect();
     for gate in &closed {
+        let has_peer = closed.iter().any(|other| other.votes.is_some() && other.name != gate.name);
         match waits.iter_mut().find(|wait| wait.details["id"] == *gate.name) {
             Some(wait) => wait.facts.push(gate.fact()),
-            None => {
-                let has_peer = closed.iter().any(|other| other.votes.is_some() && other.name != gate.name);
-                waits.push(closed_gate(gate, has_peer));
-            }
+            None => waits.push(closed_gate(gate, has_peer)),
         }
     }
     waits
