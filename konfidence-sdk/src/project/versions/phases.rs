@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::marks::apps::{ADOPTED, InGit};
 use konfidence_sdk_core::marks::failures::FailedVersion;
-use konfidence_sdk_core::marks::holds::OFFER;
+use konfidence_sdk_core::marks::holds::{Hold, OFFER};
 use konfidence_sdk_core::marks::ledger::{Ledger, running_checks};
 use konfidence_sdk_core::marks::{Marked, ROLLBACK};
 use konfidence_sdk_core::promotion::Phase;
@@ -125,10 +125,11 @@ impl Way<'_> {
     fn find(&self, target: &LandscapeStage, wanted: &Wanted, hops: usize) -> Finding {
         let (here, source) = (&target.landscape, self.source_of(target));
         let shown = self.in_stage(target, wanted);
-        if let Some(shown) = shown.clone().filter(|(phase, _)| *phase < ReleasePhase::Overtaken) {
-            return shown;
-        }
         let promotions = self.promotions_of(target, source, wanted);
+        if let Some(shown) = shown.clone().filter(|(phase, _)| *phase < ReleasePhase::Overtaken) {
+            let newest = promotions.first().filter(|_| shown.0 == ReleasePhase::Waiting);
+            return newest.and_then(|newest| end_of_held(newest, &target.stage)).unwrap_or(shown);
+        }
         let failures: Vec<_> = target.ledger.holding_failures().filter(|it| wanted.has_failed_in(it)).collect();
         let may_start = |promotion: &&&VectorPromotion| {
             !Phase::of_promotion(promotion).is_terminal()
@@ -227,6 +228,12 @@ fn end_of(promotion: &VectorPromotion) -> Option<Finding> {
         None => format!("its promotion {} to {stage} has failed", promotion.name_any()),
     };
     Some((ReleasePhase::Failed, why))
+}
+
+/// Returns the end of the vector that `stage` holds for an approval, if `promotion` has asked for that in vain.
+pub(super) fn end_of_held(promotion: &VectorPromotion, stage: &Stage) -> Option<Finding> {
+    let (hold, offer) = (Hold::of(stage)?, promotion.value(&OFFER)?);
+    end_of(promotion).filter(|_| offer.asks_the_same(&hold.offer) && Phase::of_promotion(promotion) == Phase::Rejected)
 }
 
 fn has_had(stage: &LandscapeStage, wanted: &Wanted) -> bool {

@@ -207,11 +207,16 @@ impl Builder<'_> {
         }));
     }
 
+    /// Returns the promotion that a flow does not repeat by itself.
+    fn ended_promotion(&self, wait: &WaitOverview) -> Option<&VectorPromotion> {
+        let Some(Remedy::RetryPromotion { promotion, .. }) = &wait.remedy else { return None };
+        self.promotions.get(promotion).copied()
+    }
+
     /// Says why a flow offers nothing, unless the cell of its source shows that.
     fn of_flow(&self, wait: &WaitOverview) -> Option<String> {
         let rejection = || {
-            let Some(Remedy::RetryPromotion { promotion, .. }) = &wait.remedy else { return None };
-            let stored = self.promotions.get(promotion)?;
+            let stored = self.ended_promotion(wait)?;
             let rejection = stored.status.as_ref()?.rejection.as_ref()?;
             Some(format!(
                 "{vector} was rejected by {user} ({reason})",
@@ -247,6 +252,11 @@ impl Builder<'_> {
         texts.extend(gates.into_iter().flat_map(notes::of_policies));
         for flow in self.flows.get(&key).copied().unwrap_or_default() {
             texts.extend(flow.waits.iter().filter_map(|wait| self.of_flow(wait)));
+            let mut ended = flow.waits.iter().filter_map(|wait| self.ended_promotion(wait));
+            if let Some((phase, _)) = ended.find_map(|it| phases::end_of_held(it, &landscape_stage.stage)) {
+                let held = cells.values_mut().flat_map(|cell| &mut cell.next).filter(|next| next.state == State::Held);
+                held.for_each(|next| next.phase = phase);
+            }
             let source = others.iter().find(|other| flow.source.landscape.as_ref() == Some(&other.landscape));
             let source = source.map(|source| &*source.stage);
             let candidates =

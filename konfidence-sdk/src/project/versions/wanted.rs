@@ -51,7 +51,7 @@ pub(super) fn parse(text: &str, app: &str, present: &Versions) -> Result<Vec<Wan
             (Some((name, _)), _) if present.get(name).is_none() => {
                 return Err(lacks(&format!("app {app}"), "component", name, &names));
             }
-            (Some(named), _) => named,
+            (Some(pair), _) => pair,
             (None, [only]) => (only.as_str(), text),
             (None, _) if present.get(app).is_some() => (app, text),
             // Another component may have that tag already.
