@@ -64,7 +64,7 @@ fn of_options(request: &SetupRequest, record: &SetupRecord) -> Vec<String> {
 fn of_settings(apps: &Apps, applied: &Apps, landscapes: &BTreeMap<String, String>) -> Vec<String> {
     let (new, old) = (&apps.project, &applied.project);
     let keys = [(new.provider != old.provider, "git.provider"), (new.installation != old.installation, "installation")];
-    let keys = keys.into_iter().filter_map(|(differs, key)| differs.then(|| format!("`{key}` has changed")));
+    let keys = keys.into_iter().filter(|(differs, _)| *differs).map(|(_, key)| format!("`{key}` has changed"));
     let stages = apps.environments.iter().filter(|stage| landscapes.get(&stage.namespace) != Some(&stage.name));
     keys.chain(stages.map(|stage| format!("the stage {} needs the namespace {}", stage.name, stage.namespace)))
         .collect()
