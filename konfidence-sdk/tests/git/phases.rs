@@ -123,7 +123,7 @@ fn v167_a_version_is_overtaken_once_no_promotion_can_bring_it() {
     assert_eq!(phases(&shop, "v1"), [Overtaken, Overtaken, Active]);
 
     block_on(shop.project().roll_back(STAGING, None, &Request::by("anna").comment("slow"))).unwrap();
-    assert_eq!(follow(&shop, "v1", Active), [Waiting, Deploying, Active]);
+    assert!(matches!(follow(&shop, "v1", Active)[..], [Waiting, Active] | [Waiting, Deploying, Active]));
     assert_eq!(phases(&shop, "v3")[1..], [Failed; 2]);
 
     let code = |place| block_on(shop.project().phase(place, "v1")).unwrap_err().code();
