@@ -60,7 +60,7 @@ fn v59_a_new_app_joins_behind_the_gates_without_a_commit() {
             ready(team.project.approve(&waiting[0].promotion, &Request::by(approver))).unwrap();
             team.wait();
         }
-        assert_eq!(team.status(), "cart | v1 | v1 |\npay | v2 | v2 |");
+        has(&team.status(), "cart | v1 | v1 |\npay | v2 | v2 |\nproject: the file konfidence.yaml on the branch main");
 
         // A later set-up can remove what the controllers have written.
         team.commit("pay/prod", MARKED);
