@@ -72,7 +72,7 @@ fn a_reason_is_no_formula_in_a_spreadsheet() {
 fn one_freeze_stops_all_projects() {
     let dev = Dev::with_three_stages();
     let other = dev.folder.join("mill.yaml");
-    let objects = "{apiVersion: v1, kind: Namespace, metadata: {name: mill}}\n---\n\
+    let objects = "---\n{apiVersion: v1, kind: Namespace, metadata: {name: mill}}\n---\n\
         {apiVersion: konfidence.cloud/v1alpha1, kind: Landscape, metadata: {name: wind, namespace: mill}, spec: {}}";
     std::fs::write(&other, objects).expect("a file");
     dev.kubectl(&["apply", "-f", &other.to_string_lossy()]).ok();
@@ -92,7 +92,7 @@ fn one_freeze_stops_all_projects() {
     dev.konfidence(&["freeze", "-A", "--to", "sea", "-m", "Fire"]).fails(4, &["no project has such a landscape"]);
 
     // A Landscape whose namespace is taken refuses the freeze, and stops no other.
-    let taken = "{apiVersion: konfidence.cloud/v1alpha1, kind: Landscape, metadata: {name: aft, namespace: mill}, \
+    let taken = "---\n{apiVersion: konfidence.cloud/v1alpha1, kind: Landscape, metadata: {name: aft, namespace: mill}, \
         spec: {namespace: bakery}}";
     std::fs::write(&other, taken).expect("a file");
     dev.kubectl(&["apply", "-f", &other.to_string_lossy()]).ok();
