@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::executor::block_on;
 use konfidence_sdk::kernel::{Classified, Reconciler};
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
-use konfidence_sdk::project::{Place, Request, TestProject};
+use konfidence_sdk::project::{Place, ProjectError, Request, TestProject};
 use konfidence_sdk::promotion::{Promotions, RollbackRequest};
 use konfidence_sdk::store::{Key, ObjectStore, Patch};
 use konfidence_sdk::types::policy::Author;
@@ -112,6 +112,11 @@ fn v150_no_write_of_a_non_member_releases_a_version() {
         write(&shop);
         assert_eq!(in_prod(&shop, "cart"), "1.0.0", "{case}");
         block_on(shop.project().approve(&waiting(&shop), &member())).unwrap();
+        // A promotion without the flow's approval takes only the vote, and its version is offered again (V48).
+        if in_prod(&shop, "cart") == "1.0.0" {
+            assert_ne!(case, 0);
+            block_on(shop.project().approve(&waiting(&shop), &member())).unwrap();
+        }
         assert_eq!(in_prod(&shop, "cart"), "1.1.0", "{case}");
     }
 }
@@ -144,7 +149,9 @@ fn g83_a_held_version_needs_a_member() {
     let promotion = waiting(&shop);
     block_on(kubectl(&shop).approve(&Key::new("shop", &promotion), "ben")).unwrap();
     assert_eq!(in_prod(&shop, "cart"), "1.0.1");
-    block_on(shop.project().approve(&promotion, &member().consenting_to(["cart=1.0.1"]))).unwrap();
+    let refusal = block_on(shop.project().approve(&promotion, &member())).unwrap_err();
+    let ProjectError::ConsentRequired { names, .. } = refusal else { panic!("{refusal}") };
+    block_on(shop.project().approve(&promotion, &member().consenting_to(names))).unwrap();
     assert_eq!(in_prod(&shop, "cart"), "1.1.0");
 }
 

@@ -94,7 +94,7 @@ fn v150_an_outsiders_approval_counts_only_in_the_other_team() {
 fn v151_a_pull_request_is_pending_until_a_member_has_voted() {
     let world = story("a team's release waits for a merge", &[], "1.0.0", "");
     let theirs = world.host.propose("mine", "prod/cart.yaml", "tag: 1.1.0");
-    world.expect_status(&theirs, false, "approvers");
+    world.expect_status(&theirs, false, "prod needs approvals");
     assert!(world.host.own_pull_requests().is_empty());
 
     let place = Place { landscape: "prod", name: "cart" };
