@@ -18,7 +18,8 @@ ends 0 "prod lacks it at commit $(git rev-parse --short=7 HEAD)" konfidence diff
 grep 'workers  *added 3' ~/out; [ -z "$(grep 'orders\|warning' ~/out)" ]
 ends 0 'queue  *added orders' konfidence diff cart --to prod --show-values
 ends 0 '"key": "queue"' konfidence diff cart --to prod -o json
-(cd /; ends 0 'in a checkout' konfidence diff cart --to prod -n shop)
+project=$(sed -n 's/^project: //p' konfidence.yaml)
+(cd /; ends 0 'in a checkout' konfidence diff cart --to prod -n "$project")
 ends 4 'kart' konfidence diff kart --to prod
 ends 4 'no version of cart' konfidence diff cart --to prod --version v2
 sed -i s/v1/v2/ dev/cart.yaml; echo 'topic: sales' >>dev/cart.yaml; git commit -qam release; git push -q

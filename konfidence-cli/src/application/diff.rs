@@ -161,7 +161,7 @@ impl Diff {
         say(format!("no version of {app} is waiting to be promoted to {stage}"))?;
         unread.into_iter().try_for_each(say)?;
         lacking.iter().try_for_each(|lacking| {
-            crate::format::data(candidate::lines_of_lacking(lacking, None, stage, self.show_values).join("\n") + "\n")
+            crate::format::data(candidate::lines_of_lacking(lacking, None, stage, self.show_values).join("\n"))
         })
     }
 }
