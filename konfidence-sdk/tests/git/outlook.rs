@@ -139,7 +139,10 @@ fn g69_an_approved_version_comes_before_a_newer_one_and_keeps_its_risks() {
     let dry = rehearsal(&shop);
     block_on(dry.override_gates(PROD, Some(&review.promotion), &["emergency"], &anna())).unwrap();
     let overridden = block_on(dry.outlook(&review.promotion)).unwrap();
-    assert_eq!(texts(&overridden[1..]), [start, "a newer version has arrived: 1.3.0", risk]);
+    assert_eq!(
+        texts(&overridden[1..]),
+        [start, "it replaces 1.1.0, which waits", "a newer version has arrived: 1.3.0", risk]
+    );
     let dry = rehearsal(&shop);
     block_on(dry.unfreeze(PROD, &anna())).unwrap();
     let unfrozen = block_on(dry.outlook_of_stages("prod", None)).unwrap();
