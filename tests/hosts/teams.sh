@@ -118,7 +118,7 @@ promotion=$(kubectl -n shop get vectorpromotions -o json | jq -r '[.items[] | se
 now=$(date -u +%FT%TZ)
 kubectl -n shop --as anna --as-group shop-approvers patch vectorpromotion "$promotion" --subresource status --type merge -p "$(
     kubectl -n shop get vectorpromotion "$promotion" -o json | jq --arg now "$now" '{status: {state: "Ready", approval: {approvedBy: "anna", approvedAt: $now},
-        conditions: [.status.conditions[] | if .type == "Approved" then . + {status: "True", reason: "ManuallyApproved", lastTransitionTime: $now} end]}}')"
+        conditions: [.status.conditions[] | if .type == "Approved" then . + {status: "True", reason: "ManuallyApproved", lastTransitionTime: $now} else . end]}}')"
 as anna on-call approve cart --to prod --version 1.1.0
 runs cart 1.1.0 1.1.0 1.1.0
 in_main grep -q 1.0.0 main -- prod/pay.yaml
@@ -133,7 +133,7 @@ merge
 await 'konfidence.yaml on the branch main .*differs from the applied file' status
 [ "$(rules)" = "$before" ]
 ends 0 'the check e2e is added.*not checked: the git token' job apply
-await '^0$' eval 'status | grep -c "differs from the applied"'
+await '^0$' eval 'status | grep -c "differs from the applied" || true'
 kubectl -n shop get stagepolicy setup-staging.store -o json | jq -e '.spec.rollout.checks[0].name == "e2e"'
 
 step "a loosening needs the second job"
@@ -166,7 +166,7 @@ kubectl get namespace bank-dev-stage -o json | jq -e '.metadata | .labels["konfi
 ci -n shop-prod-stage patch deploymenttarget handbook --type json -p '[{"op": "replace", "path": "/spec/git/fields/0/file", "value": "prod/vault.yaml"}]'
 release 1.2.0 dev/handbook.yaml
 await 'no permission to write prod/vault.yaml' status
-await 'handbook=1.2.0' kubectl -n shop-prod-stage get stage handbook -o 'jsonpath={.spec.vector}'
+await 1.2.0 kubectl -n shop-prod-stage get stage handbook -o 'jsonpath={.spec.vector}'
 ends 0 'Stages to change: prod/handbook' job apply
 runs handbook 1.2.0 1.2.0 1.2.0
 [ "$(in_main rev-list --count main -- prod/vault.yaml)" = 1 ]
