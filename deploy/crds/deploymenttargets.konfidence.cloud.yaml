@@ -93,9 +93,9 @@ spec:
                       other writers.
                     properties:
                       changes:
-                        description: >-
-                          An HTTPS page with the changes of the app's source code, in which
-                          `{component}`, `{from}` and `{to}` are replaced.
+                        description: |-
+                          An HTTPS page with the changes of the app's source code, in which `{component}`, `{from}` and `{to}` are replaced.
+                          `{fromCommit}` and `{toCommit}` stand for the commits within those two tags.
                         maxLength: 500
                         type: string
                       clusters:
@@ -141,6 +141,13 @@ spec:
                           type: string
                         maxItems: 100
                         type: array
+                      team:
+                        description: >-
+                          The team that owns the app. While the Stage's label `konfidence.cloud/team`
+                          differs, only reverts and rollbacks are committed.
+                        maxLength: 49
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
                       unmatched:
                         description: "Why `observe` is empty: no object reads the app's files, or several do."
                         maxLength: 2000

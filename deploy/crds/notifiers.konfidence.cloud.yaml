@@ -38,7 +38,9 @@ spec:
             description: A receiver, and what it is told.
             properties:
               events:
-                description: "Some of `NeedsApproval`, `Serves`, `Failed`, `Aborted`, `RolledBack` and `Overridden`. Absent: all."
+                description: |-
+                  Some of `NeedsApproval`, `NeedsReport`, `Serves`, `Failed`, `Aborted`, `RolledBack`, `Overridden` and `FileDiffers`.
+                  Absent: all.
                 items:
                   description: What has happened, the most urgent first.
                   enum:
@@ -47,6 +49,8 @@ spec:
                   - RolledBack
                   - Overridden
                   - NeedsApproval
+                  - NeedsReport
+                  - FileDiffers
                   - Serves
                   - Recovered
                   type: string
@@ -70,6 +74,14 @@ spec:
                 items:
                   maxLength: 128
                   pattern: ^((Order|[-a-z0-9.]+)/)?([-a-z0-9.]+|\*)$
+                  type: string
+                maxItems: 64
+                type: array
+              teams:
+                description: "The teams whose Stages it covers. With `stages`, a Stage has to fit both. Absent: all, and what belongs to no team."
+                items:
+                  maxLength: 49
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                   type: string
                 maxItems: 64
                 type: array
@@ -165,6 +177,11 @@ spec:
                 items:
                   description: One thing that has happened.
                   properties:
+                    changes:
+                      description: Links to the changes of the source code that the vector brings.
+                      items:
+                        type: string
+                      type: array
                     detail:
                       description: The cause, or what changes.
                       type: string
@@ -176,6 +193,8 @@ spec:
                       - RolledBack
                       - Overridden
                       - NeedsApproval
+                      - NeedsReport
+                      - FileDiffers
                       - Serves
                       - Recovered
                       type: string
@@ -189,6 +208,9 @@ spec:
                       type: string
                     stage:
                       description: The stage as `LANDSCAPE/NAME` or `Order/NAME`.
+                      type: string
+                    team:
+                      description: The team that owns the stage.
                       type: string
                     time:
                       description: When.
@@ -227,12 +249,19 @@ spec:
                       - RolledBack
                       - Overridden
                       - NeedsApproval
+                      - NeedsReport
+                      - FileDiffers
                       - Serves
                       - Recovered
                       type: string
                     type: array
                   stages:
                     description: Its `spec.stages`.
+                    items:
+                      type: string
+                    type: array
+                  teams:
+                    description: Its `spec.teams`.
                     items:
                       type: string
                     type: array
@@ -261,6 +290,11 @@ spec:
                     items:
                       description: One thing that has happened.
                       properties:
+                        changes:
+                          description: Links to the changes of the source code that the vector brings.
+                          items:
+                            type: string
+                          type: array
                         detail:
                           description: The cause, or what changes.
                           type: string
@@ -272,6 +306,8 @@ spec:
                           - RolledBack
                           - Overridden
                           - NeedsApproval
+                          - NeedsReport
+                          - FileDiffers
                           - Serves
                           - Recovered
                           type: string
@@ -285,6 +321,9 @@ spec:
                           type: string
                         stage:
                           description: The stage as `LANDSCAPE/NAME` or `Order/NAME`.
+                          type: string
+                        team:
+                          description: The team that owns the stage.
                           type: string
                         time:
                           description: When.

@@ -604,11 +604,16 @@ spec:
   - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
       key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
     name: changedAnnotations
+  - expression: variables.old.?metadata.?labels[?'konfidence.cloud/team'] != variables.new.?metadata.?labels[?'konfidence.cloud/team']
+    name: changesTeam
   validations:
   - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
       !variables.new.metadata.?annotations[?''konfidence.cloud/accepted''].hasValue()'
     message: only an approver accepts what a release endangers; the controllers may
       only remove an acceptance
+    reason: Forbidden
+  - expression: '!variables.changesTeam'
+    message: only an admin moves a Stage to another team; the controllers never do
     reason: Forbidden
   - expression: '!oldObject.metadata.?annotations[?''konfidence.cloud/mark''].hasValue()
       || variables.new.?spec.?vector == variables.old.?spec.?vector || ''konfidence.cloud/cleared''
@@ -678,6 +683,44 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: "konfidence-stage-teams"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["konfidence.cloud"]
+      apiVersions: ["*"]
+      resources: ["stages"]
+      operations: ["CREATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: variables.old.?metadata.?labels[?'konfidence.cloud/team'] != variables.new.?metadata.?labels[?'konfidence.cloud/team']
+    name: changesTeam
+  validations:
+  - expression: '!(variables.changesTeam) || authorizer.group(''konfidence.cloud'').resource(''stages'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
+    message: creating a Stage in a team needs the permission delete on stages
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "konfidence-stages"
   labels:
     app.kubernetes.io/name: konfidence
@@ -709,6 +752,8 @@ spec:
   - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
       key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
     name: changedAnnotations
+  - expression: variables.old.?metadata.?labels[?'konfidence.cloud/team'] != variables.new.?metadata.?labels[?'konfidence.cloud/team']
+    name: changesTeam
   - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
       != variables.new.metadata.?ownerReferences
     name: changesOwners
@@ -727,6 +772,10 @@ spec:
   - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''stages'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
     message: changing the owners of a Stage needs the permission delete on stages
     reason: Forbidden
+  - expression: '!(request.operation == ''UPDATE'' && variables.changesTeam) || authorizer.group(''konfidence.cloud'').resource(''stages'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
+    message: moving a Stage to another team, which `konfidence setup` does for you,
+      needs the permission delete on stages
+    reason: Forbidden
   - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
       authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: accepting what a release endangers, or withdrawing that, needs the permission
@@ -738,6 +787,41 @@ spec:
       size(it) <= 8192 && it.endsWith('',"who":'' + strings.quote(request.userInfo.username)
       + ''}''))'
     message: an acceptance has to name you as its author; use `konfidence retry --accept`
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "konfidence-template-file"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["konfidence.cloud"]
+      apiVersions: ["*"]
+      resources: ["vectortemplates"]
+      operations: ["UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-the-controllers
+    expression: request.userInfo.username == 'system:serviceaccount:konfidence-system:konfidence-controllers'
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
+  validations:
+  - expression: '!(''konfidence.cloud/applied-file'' in variables.changedAnnotations)'
+    message: only an admin applies konfidence.yaml; the controllers never do
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -757,7 +841,7 @@ spec:
     - apiGroups: ["konfidence.cloud"]
       apiVersions: ["*"]
       resources: ["vectortemplates"]
-      operations: ["UPDATE"]
+      operations: ["CREATE","UPDATE"]
       scope: "*"
   matchConditions:
   - name: by-a-user
@@ -771,12 +855,20 @@ spec:
     name: old
   - expression: 'object == null ? dyn({}) : dyn(object)'
     name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
   - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
       != variables.new.metadata.?ownerReferences
     name: changesOwners
   validations:
   - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''vectortemplates'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
     message: changing the owners of a template needs the permission delete on vectortemplates
+    reason: Forbidden
+  - expression: '!(''konfidence.cloud/applied-file'' in variables.changedAnnotations)
+      || authorizer.group(''konfidence.cloud'').resource(''vectortemplates'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
+    message: changing the applied konfidence.yaml, which `konfidence setup` does for
+      you, needs the permission delete on vectortemplates
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -1031,12 +1123,34 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: "konfidence-stage-teams"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-stage-teams
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: "konfidence-stages"
   labels:
     app.kubernetes.io/name: konfidence
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-stages
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "konfidence-template-file"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-template-file
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

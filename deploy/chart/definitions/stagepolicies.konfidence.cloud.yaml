@@ -45,8 +45,14 @@ spec:
                     approvals:
                       description: The votes that a promotion needs.
                       properties:
+                        exceptAutomatic:
+                          description: "True: it is open for a promotion that needs no approval, and that no person has asked for or approved."
+                          type: boolean
                         excludeRequester:
                           description: "True: the user who asked for the promotion does not count."
+                          type: boolean
+                        exclusive:
+                          description: "True: only members of `groups` may approve or promote at all. Such a gate holds no rollback."
                           type: boolean
                         groups:
                           description: "The groups whose members count. Absent: all users with the right `approve`."
@@ -596,6 +602,14 @@ spec:
               target:
                 description: The Stages that it covers.
                 properties:
+                  exceptTeams:
+                    description: The teams whose Stages it leaves out.
+                    items:
+                      maxLength: 49
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    maxItems: 128
+                    type: array
                   landscape:
                     description: Name of a Landscape in the policy's namespace.
                     maxLength: 63
@@ -609,6 +623,11 @@ spec:
                       type: string
                     maxItems: 64
                     type: array
+                  team:
+                    description: "Only the Stages whose label `konfidence.cloud/team` has this value. Absent: those of any team, or of none."
+                    maxLength: 49
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
                 required:
                 - landscape
                 type: object
