@@ -77,7 +77,7 @@ fn one_freeze_stops_all_projects() {
     std::fs::write(&other, objects).expect("a file");
     dev.kubectl(&["apply", "-f", &other.to_string_lossy()]).ok();
     eventually("the new project can be frozen", || {
-        dev.konfidence(&["freeze", "landscape/wind", "-n", "mill", "-m", "Storm"]).code == Some(0)
+        dev.konfidence(&["freeze", "-A", "landscape/wind", "-m", "Storm"]).code == Some(0)
     });
     let freezes = || dev.konfidence(&["get", "policies", "-A"]).ok();
 
