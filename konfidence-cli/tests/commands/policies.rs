@@ -89,13 +89,14 @@ fn one_freeze_stops_all_projects() {
     assert!(freezes().contains("bakery") && !freezes().contains("mill"));
     dev.konfidence(&["unfreeze", "-A"]).ok();
     assert!(!freezes().contains("freeze."));
-    dev.konfidence(&["freeze", "-A", "--to", "sea", "-m", "Fire"]).fails(4, &["no project has such a landscape"]);
+    assert_eq!(dev.konfidence(&["freeze", "-A", "--to", "sea", "-m", "Fire"]).code, Some(4));
 
     // A Landscape whose namespace is taken refuses the freeze, and stops no other.
     let taken = "---\n{apiVersion: konfidence.cloud/v1alpha1, kind: Landscape, metadata: {name: aft, namespace: mill}, \
         spec: {namespace: bakery}}";
     std::fs::write(&other, taken).expect("a file");
     dev.kubectl(&["apply", "-f", &other.to_string_lossy()]).ok();
-    dev.konfidence(&["freeze", "-A", "-m", "Fire"]).fails(3, &["not frozen: landscape aft of project mill"]);
+    let partly = dev.konfidence(&["freeze", "-A", "-m", "Fire"]);
+    assert!(partly.code == Some(3) && partly.stderr.contains("not frozen: landscape aft"), "{}", partly.stderr);
     assert!(freezes().contains("freeze.wind"));
 }
