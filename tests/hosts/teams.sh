@@ -130,7 +130,7 @@ ends 1 'aprovers' job check typo
 propose e2e 's/\[cart\]/&, stages: {staging: {checks: [{name: e2e, reported: {users: ["system:serviceaccount:jobs:tests"]}}]}}/'
 ends 0 'the check e2e is added .*konfidence.yaml is valid $' job check e2e
 merge
-await 'konfidence.yaml on the branch main .*differs from the applied file' status
+await 'konfidence.yaml on the branch main .*differs from the applied' status
 [ "$(rules)" = "$before" ]
 ends 0 'the check e2e is added.*not checked: the git token' job apply
 await '^0$' eval 'status | grep -c "differs from the applied" || true'
