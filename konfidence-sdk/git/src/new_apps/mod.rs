@@ -261,13 +261,15 @@ impl Domain for NewApps {
         kinds.kind(namespace.verbs([Get]));
         // It is watched only for its cache, which the next poll reads.
         kinds.kind(KindUse::<DeploymentTarget, Self>::watched(|_, _| keys([])));
-        kinds.kind::<Stage>(KindUse::live());
-        kinds.kind::<VectorPromotionConfig>(KindUse::live());
-        kinds.kind::<Landscape>(KindUse::live().verbs([List]));
+        kinds.kind::<Stage>(KindUse::live().reading(&["/spec/vector"]));
+        kinds.kind::<VectorPromotionConfig>(KindUse::live().reading(&["/spec"]));
+        kinds.kind::<Landscape>(KindUse::live().reading(&["/spec/namespace", "/status/namespace"]).verbs([List]));
         let template = KindUse::<VectorTemplate, Self>::watched(|_, changed| {
             let applied = changed.readable().filter(|template| template.has(&APPLIED_FILE));
             keys(applied.map(|_| Key::cluster(changed.key.namespace())))
         });
+        // Only its annotation decides anything. The conditions that are written replace those that do not parse.
+        let template = template.reading(&[]);
         kinds.kind(template.trimmed(|it| it.spec.vector_config = None).packed().verbs([Get]).writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.releases.settings.namespace));
     }
