@@ -120,13 +120,13 @@ impl Wait {
             match read().await {
                 Ok((phase, why)) => {
                     let before = seen.phase.replace((phase, why.clone()));
-                    seen.error = None;
+                    let is_news = seen.error.take().is_some() || before != seen.phase;
                     // One read takes several requests, between which a version can move. So a bad end has to be seen twice.
                     if self.is_reached(phase) || (has_ended(phase) && before.as_ref().is_some_and(|it| has_ended(it.0)))
                     {
                         return Ok(());
                     }
-                    if !has_ended(phase) && before.is_none_or(|before| before.0 != phase) {
+                    if !has_ended(phase) && is_news {
                         complain(self.line(phase, &why));
                     }
                 }
