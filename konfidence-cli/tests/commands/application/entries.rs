@@ -210,7 +210,7 @@ fn by_api(work: &Work, call: Call) -> Answer {
     let reply = work
         .sh(&format!("curl -sS http://{}/konfidence/v1/projects/shop/{path} {headers} -d '{body}'", work.console))
         .ok();
-    assert_eq!(reply.contains("-m 'replaces"), reply.contains("hotfix-at-stake"), "{reply}");
+    assert_eq!(reply.contains(r#"type \"replaces"#), reply.contains("hotfix-at-stake"), "{reply}");
     reply.parse::<Value>().unwrap()["object"]["spec"]["vector"].as_str().map(str::to_owned).ok_or(reply)
 }
 
