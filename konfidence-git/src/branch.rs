@@ -10,6 +10,7 @@ use konfidence_sdk::git::{Commit, Files, GitError, Remote};
 use tokio::sync::{OwnedMutexGuard, oneshot};
 
 use super::mirror::Mirror;
+use super::rejections::Rejections;
 use super::round::Round;
 use crate::lock;
 
@@ -23,6 +24,7 @@ pub(super) struct Branch {
     /// The commits, and when the last one came. Only a head that was read after that shows that they have lost.
     waiting: Mutex<(Vec<Waiting>, Instant)>,
     pub(super) round: Round,
+    rejections: Mutex<Rejections>,
     /// By commit, the paths of the reads that wait for the clone.
     reading: Mutex<BTreeMap<String, BTreeSet<String>>>,
 }
@@ -34,6 +36,7 @@ impl Branch {
             mirror: Arc::new(Mirror::new(remote).into()),
             waiting: Mutex::new((Vec::new(), Instant::now())),
             round: Round::default(),
+            rejections: Mutex::default(),
             reading: Mutex::default(),
         }
     }
@@ -56,6 +59,7 @@ impl Branch {
     }
 
     pub(super) async fn push(&self, commit: &Commit) -> Pushed {
+        lock(&self.rejections).admit(commit)?;
         let (sender, mut result) = oneshot::channel();
         {
             let (waiting, asked) = &mut *lock(&self.waiting);
@@ -71,7 +75,9 @@ impl Branch {
                 }
             }
         };
-        self.round.gather(commit, pushing).await
+        let pushed = self.round.gather(commit, pushing).await;
+        lock(&self.rejections).note(commit, &pushed);
+        pushed
     }
 
     /// Takes the commit that has waited longest, and all that can follow it. Reverts and rollbacks come first.

@@ -32,6 +32,9 @@ const REFUSALS: [(&str, &str); 9] = [
     ("certificate", "the host's certificate is not trusted; add its CA to the Secret as ca.crt"),
 ];
 
+/// What git says when it cannot write its own files.
+const FULL_DISK: [&str; 3] = ["No space left on device", "Disk quota exceeded", "Out of diskspace"];
+
 /// Returns the configuration. It is passed in the environment, because arguments are visible to other users.
 fn settings(remote: &Remote, folder: &Path) -> Vec<(String, String)> {
     let credentials = &remote.credentials;
@@ -127,6 +130,10 @@ pub(super) async fn run(
     if output.len() == limit || status.is_ok_and(|status| status.success()) {
         return Ok(Ok(output));
     }
+    let is_of_disk = |line: &str| !line.starts_with("remote:") && FULL_DISK.iter().any(|sign| line.contains(sign));
+    if String::from_utf8_lossy(&errors).lines().any(is_of_disk) {
+        return Ok(Err(full_disk()));
+    }
     let said =
         without_token(&String::from_utf8_lossy(&errors).split_whitespace().collect::<Vec<_>>().join(" "), remote);
     // With `--porcelain`, this flag marks a reference that was not updated. After a remote failure, that is not known.
@@ -144,6 +151,12 @@ pub(super) async fn run(
         None if said.contains("error: 429") || said.contains("HTTP 429") => rate_limit(remote),
         None => GitError::Unavailable(format!("{} is not available: {said}", remote.url)),
     }))
+}
+
+/// Returns the error for a full disk. It names no file, so that all stages report the same.
+pub(super) fn full_disk() -> GitError {
+    let folder = std::env::temp_dir().display().to_string();
+    GitError::DiskFull(format!("the disk with Konfidence's clones in {folder} is full; free some space, or enlarge it"))
 }
 
 /// Returns the error for a request that the host has refused for its rate limit.

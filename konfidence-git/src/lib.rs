@@ -7,6 +7,7 @@ mod branch;
 mod command;
 mod hosts;
 mod mirror;
+mod rejections;
 mod round;
 #[cfg(test)]
 mod tests;

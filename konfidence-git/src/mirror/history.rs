@@ -46,6 +46,8 @@ pub(super) struct Index {
     newest: Option<String>,
     /// The blobs of older commits that the clone has.
     fetched: BTreeSet<String>,
+    /// The commits that change too many files to be listed. A history ends at them.
+    too_large: BTreeSet<String>,
 }
 
 impl Index {
@@ -79,7 +81,8 @@ impl Index {
         }
         if log.len() >= MAX_BYTES {
             // The last commit may lack some of its files.
-            listed.pop();
+            let cut = listed.pop().filter(|_| listed.is_empty());
+            self.too_large.extend(cut.map(|(id, _)| id.to_owned()));
         }
         let last = listed.pop_if(|(_, change)| change.parent.is_none()).map(|(id, _)| id.to_owned());
         self.commits.extend(listed.into_iter().map(|(id, change)| (id.to_owned(), change)));
@@ -173,7 +176,7 @@ impl Mirror {
         let mut commit = request.head.clone();
         while request.since.as_ref() != Some(&commit) {
             let is_within = walked.len() < limits.commits && revisions.len() < limits.revisions;
-            if is_within && !self.index.commits.contains_key(&commit) {
+            if is_within && !self.index.commits.contains_key(&commit) && !self.index.too_large.contains(&commit) {
                 self.list_from(&commit, walked.is_empty()).await?;
             }
             let Some(change) = self.index.commits.get(&commit).filter(|_| is_within) else {

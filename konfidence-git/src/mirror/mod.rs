@@ -3,12 +3,13 @@
 mod ancestry;
 mod changes;
 mod history;
+mod listing;
 mod pushing;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::{Duration, Instant};
 
@@ -65,8 +66,7 @@ pub(super) struct Mirror {
     last_lookup: String,
     /// The last history that was read, with its two ends. One commit of a bot can make every app ask for it.
     last_log: Option<([String; 2], Vec<LoggedCommit>)>,
-    /// The commit that was listed last, with all its files. Each app whose version waits asks for its folder there.
-    last_listing: Option<(String, BTreeMap<String, bool>)>,
+    listings: listing::Listings,
     /// The object ids and the texts of each path that were read last, newest first. A release reads two versions.
     texts: BTreeMap<String, Vec<(String, String)>>,
     /// The size of the texts that were read and are no longer kept. The clone still has them.
@@ -75,7 +75,10 @@ pub(super) struct Mirror {
     graph: ancestry::Graph,
 }
 
-fn scratch_failure(why: impl std::fmt::Display) -> GitError {
+fn scratch_failure(why: &io::Error) -> GitError {
+    if matches!(why.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+        return command::full_disk();
+    }
     GitError::Unavailable(format!("the temporary folder for git is not usable: {why}"))
 }
 
@@ -100,7 +103,7 @@ impl Mirror {
             lookups: BTreeMap::new(),
             last_lookup: String::new(),
             last_log: None,
-            last_listing: None,
+            listings: listing::Listings::default(),
             texts: BTreeMap::new(),
             garbage: 0,
             index: history::Index::default(),
@@ -117,10 +120,10 @@ impl Mirror {
         if self.folder.is_some() && self.commits.len() < MAX_COMMITS && self.garbage < MAX_GARBAGE {
             return Ok(());
         }
-        let folder = Scratch::new("git").map_err(scratch_failure)?;
+        let folder = Scratch::new("git").map_err(|why| scratch_failure(&why))?;
         for (name, text) in [("ca.crt", &self.remote.credentials.ca), ("key", &self.remote.credentials.signing_key)] {
             let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(folder.path().join(name));
-            file.and_then(|mut file| writeln!(file, "{text}")).map_err(scratch_failure)?;
+            file.and_then(|mut file| writeln!(file, "{text}")).map_err(|why| scratch_failure(&why))?;
         }
         let init = ["init", "--quiet", "--bare", "--template="];
         command::run(&self.remote, folder.path(), &init, "", command::MAX_OUTPUT).await??;
@@ -134,7 +137,7 @@ impl Mirror {
 
     /// Returns the first `limit` bytes of the output.
     async fn git_up_to(&mut self, limit: usize, arguments: &[&str], input: &str) -> Result<Vec<u8>, GitError> {
-        let folder = self.folder.take().ok_or_else(|| scratch_failure("git was interrupted"))?;
+        let folder = self.folder.take().ok_or_else(|| scratch_failure(&io::Error::other("git was interrupted")))?;
         let output = command::run(&self.remote, folder.path(), arguments, input, limit).await?;
         self.folder = Some(folder);
         output
@@ -178,39 +181,11 @@ impl Mirror {
         fetched?;
         let head = self.git(&["rev-parse", "refs/fetched"], "").await?.trim().to_owned();
         self.commits.insert(head.clone());
-        self.head = Some((began, head.clone()));
-        Ok(head)
-    }
-
-    async fn tree(&mut self, options: &str, commit: &str, paths: &[&str]) -> Result<Entries, GitError> {
-        require_id(commit)?;
-        if !self.commits.contains(commit) {
-            self.deepened.clear();
-            self.git(&[&FETCH[..], &[commit]].concat(), "").await?;
-            self.commits.insert(commit.into());
+        if self.head.replace((began, head.clone())).is_none_or(|(_, last)| last != head) {
+            // All stages are about to read their files there, and each would fetch its new ones by itself.
+            _ = self.prefetch(&head, &Vec::from_iter(self.texts.keys().cloned())).await;
         }
-        let listed = self.git(&[&["ls-tree", options, commit, "--"], paths].concat(), "").await?;
-        let entries = listed.split('\0').filter_map(|entry| {
-            let [mode, _, id, path] = entry.splitn(4, [' ', '\t']).collect::<Vec<_>>()[..] else { return None };
-            Some((path.into(), (mode.into(), id.into())))
-        });
-        Ok(entries.collect())
-    }
-
-    pub(super) async fn list(&mut self, commit: &str, folder: &str) -> Result<BTreeMap<String, bool>, GitError> {
-        let commit = &*self.base_of(commit);
-        let listing = if let Some(known) = self.last_listing.take().filter(|(known, _)| known == commit) {
-            known
-        } else {
-            let entries = self.tree("-zr", commit, &[]).await?;
-            (commit.into(), entries.into_iter().map(|(path, (mode, _))| (path, is_link(&mode))).collect())
-        };
-        let (_, files) = self.last_listing.insert(listing);
-        let folder = folder.trim_end_matches('/');
-        let near = files.range(folder.to_owned()..).take_while(|(path, _)| path.starts_with(folder));
-        let below = near
-            .filter(|(path, _)| folder.is_empty() || matches!(path[folder.len()..].chars().next(), None | Some('/')));
-        Ok(below.map(|(path, is_link)| (path.clone(), *is_link)).collect())
+        Ok(head)
     }
 
     fn lookup(&self, commit: &str, path: &str) -> Option<&Lookup> {
@@ -231,7 +206,7 @@ impl Mirror {
         self.last_lookup = commit.into();
         for paths in Vec::from_iter(unknown).chunks(MAX_PATHS) {
             let wanted: BTreeSet<_> = paths.iter().flat_map(|path| ancestry(path)).collect();
-            let entries = self.tree("-zt", commit, &Vec::from_iter(wanted)).await?;
+            let entries = self.whole_tree("-zt", commit, &Vec::from_iter(wanted)).await?;
             for path in paths {
                 let lookup = match ancestry(path).find(|part| entries.get(*part).is_some_and(|(mode, _)| is_link(mode)))
                 {
@@ -317,7 +292,10 @@ impl Mirror {
             return Ok(text.clone());
         }
         let arguments = if mode == "040000" { ["ls-tree", "--name-only", &id] } else { ["cat-file", "blob", &id] };
-        let text = self.git(&arguments, "").await.map_err(|why| GitError::Unavailable(format!("{path}: {why}")))?;
+        let text = self.git(&arguments, "").await.map_err(|why| match why {
+            GitError::DiskFull(_) => why,
+            _ => GitError::Unavailable(format!("{path}: {why}")),
+        })?;
         self.keep_text(path, id, text.clone());
         Ok(text)
     }

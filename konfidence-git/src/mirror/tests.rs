@@ -222,3 +222,40 @@ async fn v53_an_old_branch_does_not_hide_a_deep_merge_base() {
         assert_eq!(origin.merge_base("mine").await, if is_found { Ok(base) } else { Err(beyond.into()) });
     }
 }
+
+#[tokio::test]
+async fn v178_a_folder_is_listed_beside_many_other_files() {
+    let Some(origin) = Origin::new() else { return };
+    // Their list has 5 MB, and one name is not UTF-8.
+    origin.shell(
+        r"mkdir -p apps/cart; put apps/cart/prod.yaml 1; blob=$(git rev-parse HEAD:apps/cart/prod.yaml)
+          { seq -f %0200g 20000; printf '\377\n'; } | sed 's|^|100644 '$blob'\tapps/|' | git update-index --index-info; git commit -qm many",
+    );
+    let (git, remote, file) = (&origin.git, &origin.remote, "apps/cart/prod.yaml".to_owned());
+    let head = git.head(remote, Duration::ZERO).await.unwrap();
+    assert_eq!(git.list(remote, &head, "apps/cart/").await, Ok([(file.clone(), false)].into()));
+    assert_eq!(git.list(remote, &head, "").await.unwrap().len(), 20_001);
+    assert_eq!(git.read(remote, &head, std::slice::from_ref(&file)).await, Ok([(file, "1".into())].into()));
+}
+
+#[tokio::test]
+async fn v178_the_new_files_of_all_apps_come_in_one_fetch() {
+    let Some(origin) = Origin::new() else { return };
+    let release =
+        |version| origin.shell(&format!("for app in $(seq 9); do echo $app {version} >$app; done; put tag 1"));
+    let (git, remote) = (&origin.git, &origin.remote);
+    let read_each = async |version| {
+        let head = git.head(remote, Duration::ZERO).await.unwrap();
+        for app in (1..=9).map(|app| app.to_string()) {
+            let files = git.read(remote, &head, std::slice::from_ref(&app)).await.unwrap();
+            assert_eq!(files[&app], format!("{app} {version}\n"));
+        }
+        let clone = git.mirror(remote).await.unwrap().folder().unwrap().display().to_string();
+        origin.shell(&format!("ls '{clone}'/objects/pack/*.pack | wc -l")).parse::<usize>().unwrap()
+    };
+    release(1);
+    let before = read_each(1).await;
+    release(2);
+    // One pack has the commit, and one the files.
+    assert_eq!(read_each(2).await - before, 2);
+}

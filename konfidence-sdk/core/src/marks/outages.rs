@@ -29,10 +29,12 @@ pub enum Cause {
     AccessRefused,
     /// The rules of the branch do not accept a commit.
     CommitRejected,
+    /// The controllers have no room for their clone.
+    DiskFull,
 }
 
 impl Cause {
-    pub const ALL: [Self; 3] = [Self::HostUnavailable, Self::AccessRefused, Self::CommitRejected];
+    pub const ALL: [Self; 4] = [Self::HostUnavailable, Self::AccessRefused, Self::CommitRejected, Self::DiskFull];
 }
 
 impl Outage {

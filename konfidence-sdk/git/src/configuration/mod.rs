@@ -120,7 +120,7 @@ impl Sides {
             Ok(heads) => self.fill(git, heads, last, &mut reading).await,
             Err(why) => Err(why.clone()),
         };
-        if !matches!(result, Err(GitError::Unavailable(_))) {
+        if !matches!(result, Err(GitError::Unavailable(_) | GitError::DiskFull(_))) {
             reading.heads = heads.ok();
         }
         if !self.compares_keys {

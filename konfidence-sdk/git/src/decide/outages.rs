@@ -43,6 +43,7 @@ fn after(stored: Option<Outage>, repository: &str, error: Option<&GitError>, now
         GitError::Unavailable(_) => Cause::HostUnavailable,
         GitError::Refused(_) => Cause::AccessRefused,
         GitError::Rejected(_) => Cause::CommitRejected,
+        GitError::DiskFull(_) => Cause::DiskFull,
     };
     let earlier = stored.filter(|outage| outage.lasts_until(now) && outage.repository == repository);
     let since = earlier.as_ref().map_or(now, |outage| outage.since);

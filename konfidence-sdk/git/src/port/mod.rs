@@ -174,6 +174,9 @@ pub enum GitError {
     /// There was no answer, so a push may have arrived, or may still arrive.
     #[error("{0}")]
     Unavailable(String),
+    /// The implementation has no room for its own files. As without an answer, a push may have arrived.
+    #[error("{0}")]
+    DiskFull(String),
 }
 
 /// Git repositories and their pull requests. [`check_conformance`] tests an implementation.

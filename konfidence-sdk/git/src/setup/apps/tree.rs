@@ -137,11 +137,13 @@ impl Apps {
 
     async fn read_branch(&self, git: &dyn Git, remote: &Remote) -> Result<Tree, GitError> {
         let head = git.head(remote, Duration::ZERO).await?;
-        let fields = self.entries.iter().flat_map(|entry| &entry.fields);
-        let files = fields.flat_map(|field| field.file_in.values().chain([&field.file]));
-        let patterns: Vec<_> = files.map(|file| file.trim_start_matches("./")).collect();
-        let tops = patterns.into_iter().map(|pattern| {
-            pattern.split('/').next().filter(|top| !top.contains(['*', '{']) && *top != "..").unwrap_or_default()
+        let fields = self.entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
+        let patterns = fields
+            .flat_map(|(entry, field)| self.environments.iter().map(move |stage| entry.files_of(field, &stage.name)));
+        let patterns: Vec<_> = patterns.collect();
+        let tops = patterns.iter().map(|pattern| {
+            let top = pattern.trim_start_matches("./").split_once('/').map(|(top, _)| top);
+            top.filter(|top| !top.contains(['*', '{']) && *top != "..").unwrap_or_default()
         });
         let mut listed = BTreeMap::new();
         for folder in tops.collect::<BTreeSet<_>>() {
