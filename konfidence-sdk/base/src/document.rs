@@ -14,6 +14,9 @@ use crate::path::{self, Segment};
 use crate::respelling::in_standard_yaml;
 use crate::text::decode_lossy;
 
+/// What YAML takes for the end of a line.
+pub const LINE_ENDS: [char; 2] = ['\n', '\r'];
+
 /// What is wrong in the file, and where.
 #[derive(Debug)]
 #[non_exhaustive]
@@ -66,7 +69,7 @@ pub fn with_line(text: &str, mistake: String) -> String {
 pub fn is_through_git(text: &str) -> bool {
     match located::parse(text) {
         Ok(documents) => documents.first().is_some_and(|document| document.get("git").is_some()),
-        Err(_) => decode_lossy(text.as_bytes()).lines().any(|line| line.starts_with("git:")),
+        Err(_) => decode_lossy(text.as_bytes()).split(LINE_ENDS).any(|line| line.starts_with("git:")),
     }
 }
 
@@ -108,9 +111,16 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for TopLevel<T> {
 /// Returns whether the file has nothing but comments and blank lines.
 pub fn is_empty(text: &str) -> bool {
     decode_lossy(text.as_bytes())
-        .lines()
+        .split(LINE_ENDS)
         .map(str::trim)
         .all(|line| line.is_empty() || line == "---" || line.starts_with('#'))
+}
+
+/// Returns `text` without a final `---`, after which YAML would see a second, empty document.
+fn without_empty_documents(text: &str) -> &str {
+    let lines = text.rmatch_indices(LINE_ENDS).map(|(end, _)| text.split_at(end + 1));
+    let empty_ends = lines.take_while(|(_, rest)| is_empty(rest.split(LINE_ENDS).next().unwrap_or_default()));
+    empty_ends.filter(|(_, rest)| rest.starts_with("---")).last().map_or(text, |(before, _)| before)
 }
 
 /// Reads the file. The message of a mistake has its line.
@@ -118,7 +128,8 @@ pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, Mistake> {
     let options =
         serde_saphyr::options! { coerce_quoted_scalars: true, legacy_octal_numbers: true, with_snippet: false };
     let mut track = serde_path_to_error::Track::new();
-    let parsed = serde_saphyr::with_deserializer_from_str_with_options(&in_standard_yaml(text), options, |from| {
+    let text = in_standard_yaml(without_empty_documents(text));
+    let parsed = serde_saphyr::with_deserializer_from_str_with_options(&text, options, |from| {
         serde_path_to_error::Deserializer::new(from, &mut track).deserialize_map(TopLevel(PhantomData))
     });
     parsed.map_err(|error| {
@@ -191,4 +202,21 @@ pub fn read_stages<'de, D: Deserializer<'de>, Stage: Deserialize<'de> + Default>
         }
     }
     from.deserialize_any(InOrder(PhantomData))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_ends_and_a_final_marker_change_nothing() {
+        for end in ["\n", "\r\n", "\r"] {
+            let read = |text: &str| parse::<serde_json::Value>(&text.replace('\n', end)).map_err(|it| it.why);
+            assert!(!is_empty(&format!("# a{end}b: c{end}")));
+            for text in ["# a\nb: c\n---", "---\nb: c\n---\n", "b: c\n\n---\n# d\n---\n\n"] {
+                assert_eq!(read(text), Ok(serde_json::json!({"b": "c"})), "{text:?} {end:?}");
+            }
+            assert!(read("b: c\n---\nd: e\n").is_err());
+        }
+    }
 }

@@ -109,7 +109,7 @@ pub(crate) fn has_apps(text: &str) -> bool {
         Ok(documents) => documents
             .first()
             .is_some_and(|document| document.get("apps").or(document.get("git").and(document.get("app"))).is_some()),
-        Err(_) => text.lines().any(|line| line.starts_with("apps:")),
+        Err(_) => text.split(document::LINE_ENDS).any(|line| line.starts_with("apps:")),
     }
 }
 
