@@ -1,19 +1,21 @@
 //! The domain as the kernel drives it. The cache has only the newest release of each history, which is enough to notice a
-//! change. The whole history is read live before it is written.
+//! change. The whole history is read live before it is written, unless this process has just written it itself.
 
 use std::fmt;
 use std::sync::Arc;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
+use konfidence_sdk_core::event::Event;
 use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET};
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Get, Patch};
 use konfidence_sdk_core::kernel::{
-    CheckResult, Decision, Domain, DomainKey, Facts, Keys, KindUse, KindVisitor, NoEffect, Plan, Reader, Seen, Step,
-    Write, domain_store, keys,
+    CheckResult, Decision, Domain, DomainKey, Facts, Keys, KindUse, KindVisitor, NoEffect, Plan, Reader, Report, Seen,
+    Step, Write, Written, domain_store, keys,
 };
 use konfidence_sdk_core::release::stages::recorded_namespace;
-use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Version};
 use konfidence_types::history::{StageHistory, StageHistorySpec};
 use konfidence_types::pipeline::{Preparation, Serving};
 use konfidence_types::policy::GateRecord;
@@ -28,6 +30,8 @@ use super::{Histories, totals};
 const MAX_RELEASES: usize = 200;
 /// Maximum size of their JSON, well below that of an object.
 const MAX_BYTES: usize = 512 * 1024;
+/// For how long a process remembers the history of a release that is under way.
+const USUAL_RELEASE: SignedDuration = SignedDuration::from_mins(15);
 
 domain_store! {
     /// The kinds that this domain reads and writes.
@@ -80,6 +84,29 @@ pub struct Snapshot {
     history: Option<Arc<StageHistory>>,
     stage: Option<StageFacts>,
     order: Option<OrderFacts>,
+    /// Whether `history` is the whole one from the [`Memory`].
+    is_own: bool,
+}
+
+/// While a release is under way: the history as this process has written it, and the Stage on which that write rested (H11).
+#[derive(Debug, Default)]
+pub struct Memory(Option<(Arc<StageHistory>, Version)>);
+
+impl Memory {
+    /// Returns that history, if it is still the cached one and the cached Stage is no older than the one that it shows.
+    fn history_for(&self, snapshot: &Snapshot) -> Option<Arc<StageHistory>> {
+        let ((written, seen), stage) = (self.0.as_ref()?, Version::of(&*snapshot.stage.as_ref()?.stage));
+        let [before, now] = [seen, &stage].map(|version| version.resource_version.parse::<u64>().ok());
+        let is_same = Version::of(&**snapshot.history.as_ref()?) == Version::of(&**written);
+        (is_same && seen.uid == stage.uid && before? <= now?).then(|| written.clone())
+    }
+}
+
+/// Returns until when the next write of a history is expected soon, because its newest release is under way.
+fn end_of_memory(spec: &StageHistorySpec) -> Option<Timestamp> {
+    let last = spec.releases.first()?;
+    let is_under_way = last.delivered == Some(true) && last.served_at.is_none() && last.failed_at.is_none();
+    last.promoted_at.as_ref().filter(|_| is_under_way).map(|time| after(time.0, USUAL_RELEASE))
 }
 
 async fn load(read: &Read<'_>, unit: &Unit) -> Result<Snapshot, StoreError> {
@@ -88,10 +115,12 @@ async fn load(read: &Read<'_>, unit: &Unit) -> Result<Snapshot, StoreError> {
         Seen::Unreadable(unreadable) => return Err(StoreError::Unreadable(unreadable)),
         seen => seen.found().cloned(),
     };
-    Ok(match &unit.landscape {
-        Some(landscape) => Snapshot { history, stage: StageFacts::load(read, unit, landscape).await?, order: None },
-        None => Snapshot { history, stage: None, order: OrderFacts::load(read, unit).await? },
-    })
+    let mut snapshot = Snapshot { history, ..Snapshot::default() };
+    match &unit.landscape {
+        Some(landscape) => snapshot.stage = StageFacts::load(read, unit, landscape).await?,
+        None => snapshot.order = OrderFacts::load(read, unit).await?,
+    }
+    Ok(snapshot)
 }
 
 impl Domain for Histories {
@@ -102,17 +131,21 @@ impl Domain for Histories {
     type Snapshot = Snapshot;
     /// Every step writes the history.
     type Action = ();
-    /// The one check reads everything again.
+    /// The one check reads everything again, or for a remembered history only the promotions.
     type Check = ();
     type Effect = NoEffect;
-    type Memory = ();
+    type Memory = Memory;
 
-    async fn load(&self, read: &Read<'_>, unit: &Unit, (): &()) -> Result<Snapshot, StoreError> {
-        load(read, unit).await
+    async fn load(&self, read: &Read<'_>, unit: &Unit, memory: &Memory) -> Result<Snapshot, StoreError> {
+        let snapshot = load(read, unit).await?;
+        Ok(match memory.history_for(&snapshot) {
+            Some(whole) => Snapshot { history: Some(whole), is_own: true, ..snapshot },
+            None => snapshot,
+        })
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
-        let Snapshot { history, stage, order } = facts.snapshot;
+        let Snapshot { history, stage, order, .. } = facts.snapshot;
         let stored = history.as_ref().map(|it| it.spec.clone()).unwrap_or_default();
         let mut spec = stored.clone();
         if let Some(stage) = stage {
@@ -127,7 +160,8 @@ impl Domain for Histories {
             note_deletion(last, Time(to_the_second(facts.now)));
         }
         if spec == stored || !facts.settled(())? {
-            return Ok(Plan { gone: true, ..Plan::default() });
+            let wake_up = end_of_memory(&stored).filter(|end| facts.memory.0.is_some() && facts.now < *end);
+            return Ok(Plan { gone: wake_up.is_none(), wake_up, ..Plan::default() });
         }
         spec.stage = facts.key.to_string();
         count_and_bound(&stored, &mut spec);
@@ -148,8 +182,17 @@ impl Domain for Histories {
         snapshot: &mut Snapshot,
         (): &(),
     ) -> Result<CheckResult, StoreError> {
-        *snapshot = load(read, unit).await?;
+        match snapshot.stage.as_mut().filter(|_| snapshot.is_own) {
+            Some(stage) => stage.add_promotions(read, unit).await?,
+            None => *snapshot = load(read, unit).await?,
+        }
         Ok(CheckResult::Agrees)
+    }
+
+    fn note(memory: &mut Memory, snapshot: &Snapshot, report: &Report<Self>) -> Vec<Event> {
+        let written = report.result.as_ref().ok().and_then(Written::object::<StageHistory>);
+        memory.0 = written.zip(snapshot.stage.as_ref().map(|facts| Version::of(&*facts.stage)));
+        Vec::new()
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {

@@ -17,9 +17,9 @@ mod stages;
 
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use domain::Snapshot;
 pub use domain::{HistoryStore, Unit};
+#[doc(hidden)]
+pub use domain::{Memory, Snapshot};
 pub use queries::{outcome, serving_at, totals, written};
 
 use konfidence_sdk_core::clock::SystemClock;

@@ -42,7 +42,7 @@ pub(super) const PROMOTIONS_BY_VECTOR: Index<VectorPromotion> = Index::<VectorPr
 
 #[derive(Debug)]
 pub(super) struct StageFacts {
-    stage: Arc<Stage>,
+    pub(super) stage: Arc<Stage>,
     /// The promotion that wrote its vector. This and the following are read only before a write.
     writer: Option<Arc<VectorPromotion>>,
     /// Its other promotions that have succeeded, oldest first.
@@ -53,6 +53,10 @@ pub(super) struct StageFacts {
 
 fn reported<'a>(promotion: &'a VectorPromotion, type_: &str) -> Option<&'a Condition> {
     condition(&promotion.status.as_ref()?.conditions, type_)
+}
+
+fn has_succeeded(promotion: &VectorPromotion) -> bool {
+    reported(promotion, condition_type::SUCCEEDED).is_some_and(|it| it.status == "True")
 }
 
 fn written_at(promotion: &VectorPromotion) -> Option<Time> {
@@ -67,30 +71,34 @@ impl StageFacts {
             Seen::Unreadable(unreadable) => return Err(StoreError::Unreadable(unreadable)),
             _ => return Ok(None),
         };
-        let mut facts = Self { stage: stage.clone(), writer: None, earlier: Vec::new(), first_promoted: None };
-        if !read.is_live() {
-            return Ok(Some(facts));
+        let mut facts = Self { stage, writer: None, earlier: Vec::new(), first_promoted: None };
+        if read.is_live() {
+            facts.add_promotions(read, unit).await?;
         }
-        let (project, cached) = (&*unit.project, not_live(read));
+        Ok(Some(facts))
+    }
+
+    /// Reads the promotions. The one that wrote the vector is read live unless it has succeeded, after which it never changes.
+    pub(super) async fn add_promotions(&mut self, read: &Read<'_>, unit: &Unit) -> Result<(), StoreError> {
+        let (stage, project, cached) = (self.stage.clone(), &*unit.project, not_live(read));
         let named =
             stage.annotations().get(annotation::PROMOTED_BY).and_then(|it| it.strip_prefix(project)?.strip_prefix('/'));
         if let Some(name) = named {
-            facts.writer = read
-                .get(&Key::<VectorPromotion>::new(project, name))
-                .await?
-                .found()
-                .filter(|it| it.spec.vector == stage.spec.vector)
-                .cloned();
+            let key = Key::<VectorPromotion>::new(project, name);
+            let own =
+                |seen: Seen<VectorPromotion>| seen.found().filter(|it| it.spec.vector == stage.spec.vector).cloned();
+            self.writer = match own(cached.get(&key).await?).filter(|it| has_succeeded(it)) {
+                Some(writer) => Some(writer),
+                None => own(read.get(&key).await?),
+            };
         }
-        facts.earlier = cached.list(&Query::within(project).by(PROMOTIONS_BY_TARGET, unit.to_string())).await?.items;
-        let writer = facts.writer.as_ref().and_then(|it| it.uid());
-        facts.earlier.retain(|it| {
-            it.uid() != writer && reported(it, condition_type::SUCCEEDED).is_some_and(|it| it.status == "True")
-        });
-        facts.earlier.sort_by_key(|it| (written_at(it), it.spec.sequence));
+        self.earlier = cached.list(&Query::within(project).by(PROMOTIONS_BY_TARGET, unit.to_string())).await?.items;
+        let writer = self.writer.as_ref().and_then(|it| it.uid());
+        self.earlier.retain(|it| it.uid() != writer && has_succeeded(it));
+        self.earlier.sort_by_key(|it| (written_at(it), it.spec.sequence));
         let same = cached.list(&Query::within(project).by(PROMOTIONS_BY_VECTOR, &stage.spec.vector)).await?.items;
-        facts.first_promoted = same.iter().filter_map(|it| it.creation_timestamp()).min();
-        Ok(Some(facts))
+        self.first_promoted = same.iter().filter_map(|it| it.creation_timestamp()).min();
+        Ok(())
     }
 
     /// Returns until when a history may still be restored for a Stage that has been restored (H4).
