@@ -19,7 +19,7 @@ use konfidence_sdk::store::{
     Key, ObjectRef, ObjectStore, ObjectWatch, Patch, Precondition, Query, StoreError, Version,
 };
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorTemplate, crds};
-use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_CONFIG};
+use konfidence_sdk_core::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_CONFIG, PROMOTIONS_BY_TARGET};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -390,8 +390,13 @@ async fn c3_live_lists_use_field_selectors_where_served() {
         let store = KubeStore::direct(client);
         assert_eq!(store.list_live(&by_namespace).await.unwrap().items.len(), 1);
         assert_eq!(store.list_live(&by_config).await.unwrap().items, []);
+        assert_eq!(
+            store.list_live(&Query::within(PROJECT).by(PROMOTIONS_BY_TARGET, "eu/dev")).await.unwrap().items,
+            []
+        );
         let queries = queries.lock().unwrap().clone();
-        assert_eq!(queries.len(), 2 * asks, "{queries:?}");
+        assert_eq!(queries.len(), 3 * asks, "{queries:?}");
+        assert!(queries[2 * asks].contains("fieldSelector=spec.target.name=dev"), "{queries:?}");
         assert!(queries[0].contains(&format!("fieldSelector=status.namespace={MANAGED}")), "{queries:?}");
         assert!(queries[asks].contains("fieldSelector=spec.vectorPromotionConfigName=menu-to-dev"), "{queries:?}");
     }

@@ -22,6 +22,8 @@ pub const DEFAULT_KEEP_LAST_PROMOTIONS: i64 = 10;
     category = "kden",
     derive = "PartialEq",
     doc = "Lets a Stage follow a source: each new vector of the source becomes a VectorPromotion to the target.",
+    selectable = ".spec.source.name",
+    selectable = ".spec.target.name",
     printcolumn(name = "Source", type_ = "string", json_path = ".spec.source.name"),
     printcolumn(name = "Target", type_ = "string", json_path = ".spec.target.name"),
     printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),

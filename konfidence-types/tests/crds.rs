@@ -81,7 +81,17 @@ fn columns_are_those_of_the_specification() {
 #[test]
 fn c3_live_lists_are_narrowed_by_fields() {
     for (kind, selectable) in [
-        ("VectorPromotion", &[".spec.vectorPromotionConfigName", ".status.state"] as &[_]),
+        (
+            "VectorPromotion",
+            &[
+                ".spec.vectorPromotionConfigName",
+                ".status.state",
+                ".spec.source.name",
+                ".spec.target.name",
+                ".status.promotedStageRef.name",
+            ] as &[_],
+        ),
+        ("VectorPromotionConfig", &[".spec.source.name", ".spec.target.name"]),
         ("Landscape", &[".status.namespace"]),
         ("UpgradeRun", &[".spec.upgradePlanRef.name"]),
     ] {

@@ -35,6 +35,14 @@ impl FieldSelector {
         self.0.iter().all(|(field, ..)| matches!(&**field, "metadata.name" | "metadata.namespace"))
     }
 
+    /// Returns whether `object` has another text in a field than the one that is asked for.
+    pub(super) fn is_contradicted_by(&self, object: &Value) -> bool {
+        self.0.iter().filter(|(_, equal, wanted)| *equal && !wanted.is_empty()).any(|(field, _, wanted)| {
+            let stored = field.split('.').try_fold(object, |value, name| value.get(name));
+            stored.and_then(Value::as_str).is_some_and(|text| text != wanted)
+        })
+    }
+
     /// Returns whether an object matches; a missing field counts as empty.
     pub(super) fn matches(&self, object: &Value) -> bool {
         self.0.iter().all(|(field, equal, wanted)| (text(object, field) == *wanted) == *equal)

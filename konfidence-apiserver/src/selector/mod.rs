@@ -45,7 +45,10 @@ impl Selection {
 
     /// Returns whether a stored object is selected.
     pub(crate) fn matches(&self, resource: &Resource, stored: &Value) -> bool {
-        // Showing an object may copy it, and never changes its name or its namespace.
+        // Showing an object walks all of it, and never changes its name or a value that a custom resource has.
+        if resource.custom && self.fields.is_contradicted_by(stored) {
+            return false;
+        }
         let shown = || if self.fields.is_by_name() { Cow::Borrowed(stored) } else { resource.show(stored) };
         self.labels.matches(stored) && self.fields.matches(&shown())
     }

@@ -95,7 +95,9 @@ pub(super) async fn list(
 /// Returns `field=value` if the query's index has a selectable field.
 fn field_selector(query: AnyQuery<'_>) -> Option<String> {
     let (index, value) = query.index?;
-    let field = index.untyped().selectable?;
+    let index = index.untyped();
+    let by_name = || Some((index.selectable_name?, value.rsplit('/').next()?));
+    let (field, value) = index.selectable.map(|field| (field, value)).or_else(by_name)?;
     let escaped = value.replace('\\', "\\\\").replace(',', "\\,").replace('=', "\\=");
     Some(format!("{field}={escaped}"))
 }

@@ -16,7 +16,13 @@ pub const PROMOTIONS_BY_CONFIG: Index<VectorPromotion> = Index::<VectorPromotion
 /// Promotions by the Stage that is their target, as `landscape/name`.
 pub const PROMOTIONS_BY_TARGET: Index<VectorPromotion> =
     Index::<VectorPromotion>::new("target-stage", |object| stage_reference(object, "/spec/target"))
-        .typed(|it| joined(&it.spec.target.landscape, &it.spec.target.name));
+        .typed(|it| joined(&it.spec.target.landscape, &it.spec.target.name))
+        .selectable_name("spec.target.name");
+/// Promotions by the name of their target, which an app has in all Landscapes.
+pub const PROMOTIONS_BY_APP: Index<VectorPromotion> =
+    Index::<VectorPromotion>::new("app", |object| Vec::from_iter(text(object, "/spec/target/name")))
+        .typed(|it| vec![it.spec.target.name.clone()])
+        .selectable("spec.target.name");
 /// Promotions by every Landscape that they refer to.
 pub const PROMOTIONS_BY_LANDSCAPE: Index<VectorPromotion> =
     Index::<VectorPromotion>::new("landscape", landscapes).typed(|it| landscapes_of(&it.spec.source, &it.spec.target));
@@ -31,7 +37,8 @@ pub const PROMOTIONS_BY_PROMOTED_STAGE: Index<VectorPromotion> =
     .typed(|it| {
         let stage = it.status.as_ref().and_then(|status| status.promoted_stage_ref.as_ref());
         stage.map(|stage| joined(&stage.namespace, &stage.name)).unwrap_or_default()
-    });
+    })
+    .selectable_name("status.promotedStageRef.name");
 
 /// Configs by the name of the `VectorTemplate` that is their source.
 pub const CONFIGS_BY_SOURCE_TEMPLATE: Index<VectorPromotionConfig> =
@@ -43,19 +50,26 @@ pub const CONFIGS_BY_SOURCE_TEMPLATE: Index<VectorPromotionConfig> =
     })
     .typed(|it| {
         Vec::from_iter((it.spec.source.kind == SourceKind::VectorTemplate).then(|| it.spec.source.name.clone()))
-    });
+    })
+    .selectable("spec.source.name");
 /// Configs by the Stage that is their source, as `landscape/name`.
 pub const CONFIGS_BY_SOURCE_STAGE: Index<VectorPromotionConfig> =
-    Index::<VectorPromotionConfig>::new("source-stage", |object| stage_reference(object, "/spec/source")).typed(|it| {
-        match &it.spec.source {
+    Index::<VectorPromotionConfig>::new("source-stage", |object| stage_reference(object, "/spec/source"))
+        .typed(|it| match &it.spec.source {
             SourceRef { kind: SourceKind::Stage, name, landscape: Some(landscape) } => joined(landscape, name),
             _ => Vec::new(),
-        }
-    });
+        })
+        .selectable_name("spec.source.name");
 /// Configs by the Stage that is their target, as `landscape/name`.
 pub const CONFIGS_BY_TARGET: Index<VectorPromotionConfig> =
     Index::<VectorPromotionConfig>::new("target-stage", |object| stage_reference(object, "/spec/target"))
-        .typed(|it| joined(&it.spec.target.landscape, &it.spec.target.name));
+        .typed(|it| joined(&it.spec.target.landscape, &it.spec.target.name))
+        .selectable_name("spec.target.name");
+/// Configs by the name of their target.
+pub const CONFIGS_BY_APP: Index<VectorPromotionConfig> =
+    Index::<VectorPromotionConfig>::new("app", |object| Vec::from_iter(text(object, "/spec/target/name")))
+        .typed(|it| vec![it.spec.target.name.clone()])
+        .selectable("spec.target.name");
 /// Configs by every Landscape that they refer to.
 pub const CONFIGS_BY_LANDSCAPE: Index<VectorPromotionConfig> =
     Index::<VectorPromotionConfig>::new("landscape", landscapes)
@@ -123,7 +137,7 @@ mod tests {
     use super::*;
     use crate::store::Object;
 
-    fn compare<K: Object>(object: &Value, indexes: [Index<K>; 4]) {
+    fn compare<K: Object>(object: &Value, indexes: &[Index<K>]) {
         for index in indexes {
             assert_eq!(index.typed.unwrap()(&K::deserialize(object).unwrap()), (index.values)(object), "{index:?}");
         }
@@ -141,11 +155,23 @@ mod tests {
                 }});
                 compare(
                     &it,
-                    [PROMOTIONS_BY_CONFIG, PROMOTIONS_BY_TARGET, PROMOTIONS_BY_LANDSCAPE, PROMOTIONS_BY_PROMOTED_STAGE],
+                    &[
+                        PROMOTIONS_BY_APP,
+                        PROMOTIONS_BY_CONFIG,
+                        PROMOTIONS_BY_TARGET,
+                        PROMOTIONS_BY_LANDSCAPE,
+                        PROMOTIONS_BY_PROMOTED_STAGE,
+                    ],
                 );
                 compare(
                     &it,
-                    [CONFIGS_BY_SOURCE_TEMPLATE, CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_TARGET, CONFIGS_BY_LANDSCAPE],
+                    &[
+                        CONFIGS_BY_APP,
+                        CONFIGS_BY_SOURCE_TEMPLATE,
+                        CONFIGS_BY_SOURCE_STAGE,
+                        CONFIGS_BY_TARGET,
+                        CONFIGS_BY_LANDSCAPE,
+                    ],
                 );
             }
         }

@@ -27,6 +27,10 @@ type Read<'a> = Reader<'a, dyn DeliveryStore>;
 /// The controller that merges all its Gateways with the same port (R111).
 const TRAEFIK: &str = "traefik.io/gateway-controller";
 
+/// The fields in which a StageVersion and a VectorActivation name their Stage.
+const OF_VERSION: &str = "spec.stageRef.name";
+const OF_ACTIVATION: &str = "spec.stage";
+
 const SERVICES_OF_VECTOR: Index<Service> =
     Index::new("vector", |service| label_of(service, label::DEPLOYMENT_NAME)).labelled(label::DEPLOYMENT_NAME);
 pub(super) const SLICES_OF_SERVICE: Index<EndpointSlice> =
@@ -94,9 +98,9 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<Stage>) -> R
         settings,
         namespace: read.get(&Key::cluster(namespace)).await?,
         shared_namespace: None,
-        versions: children(read, &key).await?,
+        versions: children(read, &key, OF_VERSION).await?,
         deployments: BTreeMap::new(),
-        activations: children(read, &key).await?,
+        activations: children(read, &key, OF_ACTIVATION).await?,
         route: read.optional().get(&Key::new(namespace, route_name(name))).await?,
         targets: targets_of(read, &*stage).await?,
         gateways: BTreeMap::new(),
@@ -174,12 +178,17 @@ fn shared_namespace(view: &StageView, current: Option<&String>) -> Option<String
     deployment.status.as_ref()?.application_namespace.clone()
 }
 
-/// Returns the objects whose names are vector ids of `stage`, whoever owns them.
-async fn children<K: Object>(read: &Read<'_>, stage: &Key<Stage>) -> Result<BTreeMap<String, Seen<K>>, StoreError>
+/// Returns the objects whose names are vector ids of `stage`, whoever owns them. A live list has only those that name it in `field`.
+async fn children<K: Object>(
+    read: &Read<'_>,
+    stage: &Key<Stage>,
+    field: &'static str,
+) -> Result<BTreeMap<String, Seen<K>>, StoreError>
 where
     dyn DeliveryStore: ObjectStore<K>,
 {
-    let listed = read.list(&Query::within(stage.namespace()).by(by_stage_name::<K>(), stage.name())).await?;
+    let listed =
+        read.list(&Query::within(stage.namespace()).by(by_stage_name::<K>().selectable(field), stage.name())).await?;
     let unreadable = listed.unreadable.into_iter().map(|it| (it.object.name.clone(), Seen::Unreadable(Box::new(it))));
     Ok(listed.items.into_iter().map(|it| (it.name_any(), Seen::Found(it))).chain(unreadable).collect())
 }
@@ -254,8 +263,8 @@ async fn complete_stage(read: &Read<'_>, view: &mut StageView, check: &Check) ->
             live.migration = read.optional().get(&Key::<VectorMigration>::new(namespace, id)).await?.found().cloned();
         }
         Check::Activations => {
-            view.versions = children(read, &stage).await?;
-            view.activations = children(read, &stage).await?;
+            view.versions = children(read, &stage, OF_VERSION).await?;
+            view.activations = children(read, &stage, OF_ACTIVATION).await?;
         }
         Check::Results => {}
     }

@@ -21,6 +21,7 @@ use crate::{Condition, RouteRule, schema};
     category = "kden",
     derive = "PartialEq",
     doc = "The switch of a stage's traffic to a deployed vector. Delete a failed one to try again.",
+    selectable = ".spec.stage",
     printcolumn(name = "Stage", type_ = "string", json_path = ".spec.stage"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.conditions[-1].type"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[-1].reason"),

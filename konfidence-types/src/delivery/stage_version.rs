@@ -18,6 +18,7 @@ use crate::{Condition, schema};
     category = "kden",
     derive = "PartialEq",
     doc = "One generation of a Stage. It owns the deployment and the activation of its vector; deleting it retires them.",
+    selectable = ".spec.stageRef.name",
     printcolumn(name = "Stage", type_ = "string", json_path = ".spec.stageRef.name"),
     printcolumn(name = "Stage-Generation", type_ = "integer", json_path = ".spec.stageGeneration"),
     printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),

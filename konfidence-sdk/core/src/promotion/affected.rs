@@ -34,7 +34,8 @@ const PROMOTIONS_BY_AWAITED_SOURCE: Index<VectorPromotion> =
         let promotion = has_gate.then(|| narrowed(object)).flatten();
         promotion.as_ref().map(awaited_source).unwrap_or_default()
     })
-    .typed(awaited_source);
+    .typed(awaited_source)
+    .selectable_name("spec.source.name");
 
 fn awaited_source(promotion: &VectorPromotion) -> Vec<String> {
     let source = &promotion.spec.source;

@@ -25,6 +25,8 @@ pub struct Index<K> {
     /// Field of the kind's definition that a list on the server can be narrowed by, with the index's value as its
     /// value: `spec.vectorPromotionConfigName`.
     pub selectable: Option<&'static str>,
+    /// The same for an index whose values have the form `scope/name`. The field has only the name: `spec.target.name`.
+    pub selectable_name: Option<&'static str>,
     /// Label that a list on the server can be narrowed by, with the index's value as its value.
     pub label: Option<&'static str>,
     /// The same values, taken from an object that parses.
@@ -34,13 +36,19 @@ pub struct Index<K> {
 impl<K> Index<K> {
     /// Creates an index that is evaluated on the client side.
     pub const fn new(name: &'static str, values: fn(&Value) -> Vec<String>) -> Self {
-        Self { name, values, selectable: None, label: None, typed: None }
+        Self { name, values, selectable: None, selectable_name: None, label: None, typed: None }
     }
 
     /// Names the selectable field whose value is this index's value, so that live lists fetch no more than they need.
     #[must_use]
     pub const fn selectable(self, field: &'static str) -> Self {
         Self { selectable: Some(field), ..self }
+    }
+
+    /// Does the same for values of the form `scope/name`, if the field has only the name.
+    #[must_use]
+    pub const fn selectable_name(self, field: &'static str) -> Self {
+        Self { selectable_name: Some(field), ..self }
     }
 
     /// Names the label whose value is this index's value, so that live lists send a label selector.
@@ -58,7 +66,8 @@ impl<K> Index<K> {
 
     /// Returns the index without its kind, for stores that keep many kinds.
     pub const fn untyped(self) -> Index<()> {
-        Index { name: self.name, values: self.values, selectable: self.selectable, label: self.label, typed: None }
+        let Self { name, values, selectable, selectable_name, label, .. } = self;
+        Index { name, values, selectable, selectable_name, label, typed: None }
     }
 }
 
