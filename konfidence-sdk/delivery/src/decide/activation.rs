@@ -173,7 +173,7 @@ impl<'a> Rules<'a> {
     }
 
     /// R49: one write makes the vector active and reports it.
-    fn commit(&mut self, activation: &VectorActivation, plan: &ActivationPlan) -> bool {
+    pub(super) fn commit(&mut self, activation: &VectorActivation, plan: &ActivationPlan) -> bool {
         let mut record = self.new_record(activation, plan, self.parent(), self.hosts());
         let same = self.record.filter(|before| before.vector_deployment == record.vector_deployment);
         record.previous = same.map_or_else(|| self.record.map(|it| it.stage_version.clone()), |it| it.previous.clone());
@@ -184,6 +184,10 @@ impl<'a> Rules<'a> {
         notes.set(konfidence_types::condition_type::READY, true, StageReason::Active, super::report::active(&record));
         self.note_serving(&mut notes, Some(&record));
         self.note_stall(&mut notes);
+        // A stored activation has this event when it ends.
+        if activation.metadata.uid.is_none() && same.is_none() {
+            notes.normal(DeliveryEvent::VectorActivated, format!("{} is active", record.vector));
+        }
         let write = Write::edit_status(&*self.view.stage, |stage| {
             let status = stage.status.get_or_insert_default();
             if same.is_none() {

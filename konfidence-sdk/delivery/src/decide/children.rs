@@ -54,6 +54,7 @@ impl Rules<'_> {
         };
         let uid = deployment.metadata.uid.as_deref();
         match current.activation {
+            Child::Missing if self.needs_no_activation(deployment) => Ok(false),
             Child::Missing => {
                 // The migration of an active vector has passed, and its objects may have been removed since.
                 if !self.is_active(&current.id, uid) {

@@ -6,7 +6,7 @@
 //! | `record` | whether anything may be written (R3, R79), and the return of a lost record (R69) |
 //! | `health` | whether the active vector can take requests (R97); it writes nothing itself |
 //! | `activation` | the end of activations that are committed, refused or superseded (R47, R49, R50) |
-//! | `overtaken` | the activation of a vector that git got before the Stage moved on (V21) |
+//! | `through_git` | the commit of a vector in git, which needs no VectorActivation (V21, V174) |
 //! | `children`, `migration` | the creation of StageVersion, VectorDeployment and VectorActivation (R1, R5, R13, R15) |
 //! | `gateway`, `hosts` | the Gateway and the host names of the stage, and the move to others (R20, R21, R44, R100 to R104) |
 //! | `course`, `preflight` | the wanted route, and how far the candidate is (R14, R42, R68) |
@@ -33,7 +33,6 @@ mod health;
 mod hosts;
 mod kept;
 mod migration;
-mod overtaken;
 mod preflight;
 mod record;
 mod report;
@@ -44,6 +43,7 @@ mod route;
 mod side_by_side;
 mod split;
 mod targets;
+mod through_git;
 mod versions;
 
 use konfidence_types::StageReason;
@@ -152,6 +152,7 @@ impl<'a> Rules<'a> {
             || self.activate_overtaken()
             || self.retry_aborted()
             || self.create_children()?
+            || self.activate_in_git()
             || self.update_record()
             || self.move_record()
             || self.report_host()

@@ -86,12 +86,16 @@ impl Rules<'_> {
 
     /// R69
     pub(super) fn restore_record(&mut self) -> Checked<bool> {
-        if self.record.is_some() || last_success(self.view).is_none() {
+        if self.record.is_some() || (last_success(self.view).is_none() && self.last_active_in_git().is_none()) {
             return Ok(false);
         }
         // A cache that lacks the newest success would send the traffic back to an older vector.
         self.draft.read([Check::Activations])?;
-        let Some((activation, plan)) = last_success(self.view) else { return Ok(false) };
+        let in_git = self.last_active_in_git();
+        let all = in_git.iter().map(|(activation, plan)| (activation, plan)).chain(last_success(self.view));
+        let Some((activation, plan)) = all.max_by_key(|(_, plan)| self.view.counted(plan.stage_generation)) else {
+            return Ok(false);
+        };
         let (gateway, hosts) = match (self.attached_gateway(), &self.wanted_hosts) {
             (Some(attached), _) => (Some(attached), self.view.present_hosts().to_vec()),
             (None, Ok(hosts)) => (self.wanted_gateway(), hosts.clone()),
