@@ -29,7 +29,7 @@ use crate::{GitReleases, Snapshot, decide, polls};
 
 domain_store! {
     /// The kinds that this domain reads and writes.
-    pub trait GitStore: Stage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
+    pub trait GitStore: Stage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Landscape, Secret,
         Strict<VectorTemplate>, Application, HelmRelease, Kustomization, Deployment, StatefulSet
 }
 
@@ -213,7 +213,10 @@ impl Domain for GitReleases {
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.settings.namespace));
         kinds.kind::<Strict<VectorPromotion>>(KindUse::live().verbs([List]));
         kinds.kind::<Strict<VectorTemplate>>(KindUse::live().writing_status());
-        kinds.kind::<Namespace>(KindUse::live());
+        // These two are watched only for their caches, which the next poll reads.
+        kinds.kind(KindUse::<Namespace, Self>::watched(|_, _| keys([])).verbs([Get]));
+        let landscape = KindUse::<Landscape, Self>::watched(|_, _| keys([]));
+        kinds.kind(landscape.reading(&["/spec/namespace", "/status/namespace"]));
         // The permission to patch an Application or a HelmRelease is optional, and is granted for single ones (V16).
         kinds.kind::<Application>(KindUse::live().optional());
         kinds.kind::<HelmRelease>(KindUse::live().optional());

@@ -34,15 +34,22 @@ pub(crate) struct Grants {
 
 impl Grants {
     pub(crate) async fn read(domain: &GitReleases, read: &Read<'_>, namespace: &str) -> Result<Self, StoreError> {
-        let own = read.live().get(&Key::<Namespace>::cluster(namespace)).await?;
+        Self::read_with(domain, &read.live(), namespace).await
+    }
+
+    /// Reads the Secrets live, and the Namespaces and Landscapes as `read` does.
+    async fn read_with(domain: &GitReleases, read: &Read<'_>, namespace: &str) -> Result<Self, StoreError> {
+        let own = read.get(&Key::<Namespace>::cluster(namespace)).await?;
         let label = |name| own.found()?.labels().get(name).cloned();
         let parent = label(label::PARENT).unwrap_or(namespace.into());
-        let list = read.live().get(&Key::<Namespace>::cluster(&parent)).await?;
+        let list = read.get(&Key::<Namespace>::cluster(&parent)).await?;
         let allowed = list.found().and_then(|project| GIT_ACCESS.read(&project.metadata)).unwrap_or(Ok(Vec::new()));
         let mut allowed = allowed.map_err(|why| Fault::Access(why.to_string()));
         let mut others = BTreeMap::<_, String>::new();
         if let Some(cluster) = domain.cluster.get() {
-            let landscapes = Reader::cached(&**cluster).list(&Query::<Landscape>::within(&parent)).await?.items;
+            let cached = Reader::cached(&**cluster);
+            let cluster = if read.is_live() { cached.live() } else { cached };
+            let landscapes = cluster.list(&Query::<Landscape>::within(&parent)).await?.items;
             others.extend(landscapes.iter().filter_map(|it| Some((it.name_any(), recorded_namespace(it)?.into()))));
             // Any user who may create a namespace can give it the label, so only the project's own Landscape counts (V10).
             if parent != namespace && others.values().all(|other| other != namespace) {
@@ -154,6 +161,21 @@ impl SharedGrants {
         match known.as_ref().filter(|known| known.mark > mark) {
             Some(known) => Ok(known.grants.clone()),
             None => Ok(keep(&mut known, self.read(domain, read, namespace).await?)),
+        }
+    }
+
+    /// Returns the last grants while the caches and the Secrets agree with those, and otherwise reads all of them live.
+    pub(crate) async fn poll(
+        &self,
+        domain: &GitReleases,
+        read: &Read<'_>,
+        namespace: &str,
+    ) -> Result<Arc<Grants>, StoreError> {
+        let seen = Grants::read_with(domain, read, namespace).await?;
+        let known = self.slot(namespace).lock().await.as_ref().map(|known| known.grants.clone());
+        match known.filter(|known| **known == seen) {
+            Some(known) => Ok(known),
+            None => self.read_after(domain, read, namespace, None).await,
         }
     }
 

@@ -240,7 +240,7 @@ pub(crate) async fn load(
     if resting.is_empty() {
         return Ok(None);
     }
-    let grants = domain.grants.read_after(domain, read, namespace, None).await?;
+    let grants = domain.grants.poll(domain, read, namespace).await?;
     let (unchanged, changed): (Vec<_>, Vec<_>) = resting.into_iter().partition(|(key, seen)| {
         seen.rest.as_ref().is_some_and(|rest| {
             Arc::ptr_eq(&rest.grants, &grants)

@@ -5,13 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures::{StreamExt, future};
+use futures::{StreamExt, TryFutureExt, future};
 use konfidence_sdk::git::{ClusterCache, Clusters};
 use konfidence_sdk_pipeline::ProbeError;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::retry_after;
@@ -143,40 +144,44 @@ async fn connect(kubeconfig: &str) -> Result<Client, ProbeError> {
     let mut failure = silence();
     for client in clients {
         match ping(&client).await {
-            Ok(()) => return Ok(client),
+            Ok(_) => return Ok(client),
             Err(error) => failure = error,
         }
     }
     Err(failure)
 }
 
-async fn ping(client: &Client) -> Result<(), ProbeError> {
-    match timeout(TIMEOUT, client.list_core_api_versions()).await.map_err(|_| silence())? {
+/// The API groups that a cluster serves. `None`: they are not known.
+type Groups = Option<BTreeSet<String>>;
+
+async fn ping(client: &Client) -> Result<Groups, ProbeError> {
+    match timeout(TIMEOUT, client.list_api_groups()).await.map_err(|_| silence())? {
         Err(kube::Error::Api(status)) if matches!(status.code, 401 | 403) => Err(ProbeError::Unauthorized),
         // A busy server has accepted the token before it says so.
-        Err(kube::Error::Api(status)) if status.code == 429 => Ok(()),
-        answer => answer.map(drop).map_err(|error| kubeconfig::unreachable(&error)),
+        Err(kube::Error::Api(status)) if status.code == 429 => Ok(None),
+        Ok(listed) => Ok(Some(listed.groups.into_iter().map(|group| group.name).collect())),
+        Err(error) => Err(kubeconfig::unreachable(&error)),
     }
 }
 
 /// Fills `cache` until the cluster is lost, and returns why.
 async fn follow(client: &Client, cache: &ClusterCache) -> ProbeError {
-    let began = Instant::now();
+    let (began, groups) = (Instant::now(), watch::Sender::new(None));
     let heartbeat = async {
         loop {
             sleep(HEARTBEAT).await;
             // One lost request is not worth restarting every soak.
-            if ping(client).await.is_err()
-                && let Err(error) = ping(client).await
-            {
-                return error;
+            match ping(client).or_else(|_| ping(client)).await {
+                Ok(served) => _ = groups.send_replace(served),
+                Err(error) => return error,
             }
             if cache.is_connecting() && began.elapsed() > FIRST_LISTS {
                 return silence();
             }
         }
     };
-    let watches = future::select_all(ClusterCache::kinds().map(|kind| Box::pin(follow_kind(client, kind, cache))));
+    let watches = ClusterCache::kinds().map(|kind| Box::pin(follow_kind(client, kind, cache, groups.subscribe())));
+    let watches = future::select_all(watches);
     tokio::select! {
         error = heartbeat => error,
         (error, ..) = watches => error,
@@ -193,7 +198,12 @@ fn status_code(error: &watcher::Error) -> Option<u16> {
     }
 }
 
-async fn follow_kind(client: &Client, resource: ApiResource, cache: &ClusterCache) -> ProbeError {
+async fn follow_kind(
+    client: &Client,
+    resource: ApiResource,
+    cache: &ClusterCache,
+    mut groups: watch::Receiver<Groups>,
+) -> ProbeError {
     let kind = &resource.kind;
     let api = Api::<DynamicObject>::all_with(retry_after::obeying(client), &resource);
     // A page is parsed whole. A short watch ends before a load balancer drops it silently.
@@ -224,6 +234,11 @@ async fn follow_kind(client: &Client, resource: ApiResource, cache: &ClusterCach
                         cache.listed(kind, &BTreeSet::new());
                     }
                     sleep(RETRY).await;
+                    // The heartbeat shows when a group gets its first kind, so that needs no request.
+                    let group = &resource.group;
+                    _ = groups
+                        .wait_for(|all| group.is_empty() || all.as_ref().is_none_or(|all| all.contains(group)))
+                        .await;
                     events = begin();
                 }
                 _ => {

@@ -86,8 +86,6 @@ impl Assemble for Flags {
             clusters.connect(store.client().clone());
             Arc::new(store)
         }));
-        // The permission to list workloads and pods is granted for single namespaces, by `konfidence setup`.
-        parts.also_needs(Permission::on::<Landscape>([ApiVerb::List]));
 
         parts.run(Controller::new(all_pull_requests.clone()).through(move |store| {
             connected.connect(store.clone());

@@ -48,6 +48,9 @@ pub struct Ledger {
     /// Whether that vector waits until it has run long enough in the source (V96).
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub awaits_source: bool,
+    /// Whether that vector waits for a gate that has closed since its promotion.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_gates: bool,
     /// Whether the stage has a `soak`, which replaces that wait.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_soak: bool,

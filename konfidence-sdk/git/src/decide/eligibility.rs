@@ -45,8 +45,8 @@ fn earlier_histories(view: &View, count: usize) -> Vec<(String, VersionHistory)>
 }
 
 /// Returns the history that the Stage shows. Promotion reads only a stage and its source, so that has the earlier stages' word too.
-pub(super) fn shown_history(view: &View) -> Option<VersionHistory> {
-    let mut history = view.record.history.clone()?;
+pub(super) fn shown_history(view: &View, record: &Record) -> Option<VersionHistory> {
+    let mut history = record.history.clone()?;
     let mut source = earlier_histories(view, 1);
     source.retain(|(_, history)| !history.components.is_empty());
     let expects_record = forms::of(view).follows_git();

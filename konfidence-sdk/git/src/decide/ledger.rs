@@ -11,7 +11,7 @@ use konfidence_sdk_core::marks::configuration::Comparison;
 use konfidence_sdk_core::marks::holds::{HELD, Hold};
 use konfidence_sdk_core::marks::ledger::{Entry, Failure, LEDGER, Ledger, MAX_ENTRIES};
 use konfidence_sdk_core::marks::version_history::VERSION_HISTORY;
-use konfidence_sdk_core::marks::{Marked, ROLLED_BACK};
+use konfidence_sdk_core::marks::{ALLOWANCE, Marked, ROLLED_BACK};
 use konfidence_sdk_core::release::eligibility::{Effect, Objection};
 use konfidence_sdk_core::release::links::source_key;
 use konfidence_sdk_core::release::versions::Versions;
@@ -35,9 +35,6 @@ const MAX_BYTES: usize = 32 << 10;
 pub(super) struct Note {
     /// The write of the ledger, the history and the hold, unless the Stage has those already.
     pub(super) step: Option<Step<GitReleases>>,
-    /// Whether it has to precede the vector's report. Once that is active, the next stage looks for its pods and for what it has
-    /// dropped here (V49, V101), and the Stage no longer shows which vectors a rollback has skipped.
-    pub(super) is_urgent: bool,
     /// Whether the ledger stays as it is until an object changes.
     pub(super) is_settled: bool,
 }
@@ -51,33 +48,32 @@ pub(super) fn write(
 ) -> Note {
     let stage = &*view.stage;
     let stored = Ledger::of(stage);
-    let [awaits_rollback, awaits_source] = [Effect::WaitsForRollback, Effect::WaitsForSource]
-        .map(|effect| objections.iter().any(|it| it.effect == effect));
+    let [awaits_rollback, awaits_source, awaits_gates] =
+        [Effect::WaitsForRollback, Effect::WaitsForSource, Effect::WaitsForGates]
+            .map(|effect| objections.iter().any(|it| it.effect == effect));
+    // Until the policies have looked at a new vector, its gates only count as closed.
+    let awaits_gates = awaits_gates && stage.value(&ALLOWANCE).is_some_and(|it| it.activation == view.wanted.id);
     let is_settled = !failures::has_failed_version(&stored);
     let configuration = configuration(view, &stored, answer, now);
     let ledger = updated(view, &view.record, watch, now)
         .map(|ledger| {
-            with_troubles(view, Ledger { configuration, awaits_rollback, awaits_source, ..ledger }, answer, now)
+            let ledger = Ledger { configuration, awaits_rollback, awaits_source, awaits_gates, ..ledger };
+            with_troubles(view, ledger, answer, now)
         })
         .filter(|ledger| *ledger != stored);
-    let history =
-        eligibility::shown_history(view).filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
+    let history = eligibility::shown_history(view, &view.record)
+        .filter(|history| stage.value(&VERSION_HISTORY).as_ref() != Some(history));
     let rolled_back = rollbacks::rolled_back(view);
     if ledger.is_none() && history.is_none() && rolled_back.is_none() && stage.value(&HELD).as_ref() == hold {
-        return Note { step: None, is_urgent: false, is_settled };
+        return Note { step: None, is_settled };
     }
-    let lacks_pods = ledger.as_ref().and_then(|ledger| ledger.entries.first()).is_some_and(|entry| {
-        !entry.without_pods.is_empty() && stored.entry(&entry.vector).is_none_or(|old| old.without_pods.is_empty())
-    });
-    let has_dropped = ledger.as_ref().is_some_and(|ledger| ledger.dropped != stored.dropped);
-    let is_urgent = lacks_pods || has_dropped || rolled_back.is_some();
     let write = Write::edit(stage, |stage| {
         rolled_back.inspect(|vectors| stage.put(&ROLLED_BACK, Some(vectors)));
         ledger.inspect(|ledger| stage.put(&LEDGER, Some(ledger)));
         history.inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
         stage.put(&HELD, hold);
     });
-    Note { step: Some(Step::write(Action::NoteGit, write)), is_urgent, is_settled }
+    Note { step: Some(Step::write(Action::NoteGit, write)), is_settled }
 }
 
 /// Adds what an operator has to know about the repository and the pull requests (V81 to V84).

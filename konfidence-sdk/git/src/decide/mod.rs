@@ -139,6 +139,8 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
     if record != view.record {
         plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
         plan.steps.extend(jobs::nudges(view, &record));
+        // The write of the record confirms the target, so this needs no read of its own.
+        plan.steps.extend(form.tell_stage(view, &record, now));
     } else if let Some(Obstacle::Abort(reason)) =
         obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_)))
     {
@@ -156,15 +158,23 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
             Some(_) if answer.is_none() => view.stage.value(&HELD),
             candidate => candidate.and_then(|candidate| eligibility::hold(view, &candidate, &objections)),
         };
-        let ledger::Note { step: note, is_urgent, is_settled } =
+        let ledger::Note { step: note, is_settled } =
             ledger::write(view, watch.as_ref(), (hold.as_ref(), &objections), answer, now);
-        if !is_urgent && !watch.as_ref().is_some_and(|watch| watch.awaits_git) {
+        let mut reports = Vec::new();
+        if !watch.as_ref().is_some_and(|watch| watch.awaits_git) {
             // A vector's report may activate it, after which it no longer shows what it has replaced.
             plan.steps.extend(form.last_steps(view, now));
-            plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));
+            reports = reports::all(view, &obstacles, watch.as_ref(), now);
         }
-        // Both write the Stage. The failure comes first, so that it holds the other stages.
-        plan.steps.extend(note.map_or_else(|| own_changes::recall(view, now), |note| vec![note]));
+        if let Some(note) = note {
+            // The ledger precedes the reports: once a vector is active, the next stage looks there for its pods and for what it
+            // has dropped (V49, V101). That write confirms the Stage.
+            plan.steps.extend((!reports.is_empty()).then(|| confirm(&*view.deployment_target)));
+            plan.steps.extend([note].into_iter().chain(reports));
+        } else {
+            // A recall follows the failure in the ledger, which holds the other stages.
+            plan.steps.extend(confirmed(view, reports).into_iter().chain(own_changes::recall(view, now)));
+        }
         let runs = watch.is_some_and(|watch| watch.progress.0 == DeployerReason::VectorDeployed && !watch.is_troubled);
         if runs && is_settled && plan.steps.is_empty() && obstacles.is_empty() && view.answer_at_rest().is_some() {
             plan.wake_up = Some(form.next_poll(after(now, SLOW_PASS), INTERVAL));
@@ -211,7 +221,7 @@ fn confirmed(view: &View, steps: Vec<Step<GitReleases>>) -> Vec<Step<GitReleases
 }
 
 fn store(view: &View, record: &Record) -> Step<GitReleases> {
-    let record = json!(record).to_string();
+    let record = json!(vectors::without_unused(view, record.clone())).to_string();
     let write =
         Write::edit_status(&*view.deployment_target, |target| target.status.get_or_insert_default().git = Some(record));
     Step::write(Action::Record, write)

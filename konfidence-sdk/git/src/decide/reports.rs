@@ -1,16 +1,18 @@
 //! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
+use konfidence_types::Conditions;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, REMARKS, VECTOR_DEPLOYED};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{
-    ChangedInGit, ClusterUnreachable, Deploying, DeploymentStalled, GitFailed, Held, InvalidLandscape, InvalidVector,
-    Replaced, ReturnFailed, Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
+    self, ChangedInGit, ClusterUnreachable, Deploying, DeploymentStalled, GitFailed, Held, InvalidLandscape,
+    InvalidVector, Replaced, ReturnFailed, Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
 };
 use konfidence_types::git::{COMMIT, GIT_NOT_READ, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
@@ -22,6 +24,9 @@ use crate::observe::{Observed, Sight};
 use crate::record::{Aborted, Pending, Phase};
 use crate::{Action, GitReleases};
 
+/// For how long a new vector gets no report while it is only being committed.
+const USUAL_PUSH: SignedDuration = SignedDuration::from_secs(10);
+
 /// What a decision has found, beside a record that it has not changed.
 struct Findings<'a> {
     view: &'a View,
@@ -32,9 +37,10 @@ struct Findings<'a> {
 
 /// Returns the reports of a Stage that may not use its target.
 pub(super) fn refusal(view: &View, verdict: &Verdict, now: Timestamp) -> Vec<Step<GitReleases>> {
-    Findings { view, obstacles: &[], watch: None, now }.steps(|_| verdict.clone())
+    confirmed(view, Findings { view, obstacles: &[], watch: None, now }.steps(|_| verdict.clone()))
 }
 
+/// Returns the reports that have changed. The Stage and the record have to be confirmed before them.
 pub(super) fn all(
     view: &View,
     obstacles: &[Obstacle],
@@ -50,10 +56,19 @@ impl Findings<'_> {
         let mut verdicts: Vec<_> = self.view.deployments.iter().map(|it| (it, verdict(&it.name_any()))).collect();
         // One vector stops being ready before another one is.
         verdicts.sort_by_key(|(_, (reason, _))| *reason == VectorDeployed);
-        confirmed(
-            self.view,
-            verdicts.into_iter().filter_map(|(deployment, verdict)| self.report(deployment, verdict)).collect(),
-        )
+        verdicts.retain(|(deployment, (reason, _))| !self.is_no_news(deployment, *reason));
+        verdicts.into_iter().filter_map(|(deployment, verdict)| self.report(deployment, verdict)).collect()
+    }
+
+    /// Returns whether a report with `reason` would tell nobody anything (V175).
+    fn is_no_news(&self, deployment: &VectorDeployment, reason: DeployerReason) -> bool {
+        let (record, id) = (&self.view.record, deployment.name_any());
+        let Some(reported) = deployment.condition(VECTOR_DEPLOYED) else {
+            let is_new = deployment.creation_timestamp().is_some_and(|created| self.now < after(created.0, USUAL_PUSH));
+            let is_unhindered = self.obstacles.is_empty() && record.pending.iter().all(|it| it.release.id == id);
+            return reason == Deploying && is_new && is_unhindered && !self.view.is_active(&id);
+        };
+        reason == Superseded && reported.reason == Replaced.as_str()
     }
 
     /// Returns why the wanted vector is not on its way.

@@ -30,21 +30,33 @@ pub(super) fn awaits_source(view: &View, record: &Record) -> bool {
     })
 }
 
+/// Returns the vectors whose versions the rules need, in the order in which they are read.
+fn needed<'a>(view: &'a View, record: &Record) -> Vec<&'a String> {
+    let of_stage = view.active.iter().chain([&view.wanted]).map(|stage_vector| &stage_vector.vector);
+    of_stage.filter(|vector| !vector.is_empty()).chain(source(view, record)).collect()
+}
+
+/// Forgets the versions of the vectors that are no longer used, unless they are `is_kept`.
+fn forget(view: &View, record: &mut Record, is_kept: fn(&str) -> bool) {
+    let (needed, committed) = (needed(view, record), record.committed.as_ref().map(|release| &release.vector));
+    record.versions.retain(|vector, _| needed.contains(&vector) || committed == Some(vector) || is_kept(vector));
+}
+
+/// Returns the record as it is stored.
+pub(super) fn without_unused(view: &View, mut record: Record) -> Record {
+    forget(view, &mut record, |_| false);
+    record
+}
+
 pub(super) fn read(
     view: &View,
     mut record: Record,
     now: Timestamp,
     plan: &mut Plan<GitReleases>,
 ) -> (Record, Option<Obstacle>) {
-    let stage_vector = view
-        .active
-        .iter()
-        .chain([&view.wanted])
-        .map(|stage_vector| &stage_vector.vector)
-        .filter(|vector| !vector.is_empty());
-    let needed: Vec<_> = stage_vector.chain(source(view, &record)).collect();
-    let committed = record.committed.as_ref().map(|release| &release.vector);
-    record.versions.retain(|vector, _| needed.contains(&vector) || committed == Some(vector));
+    let needed = needed(view, &record);
+    // The versions in a name cannot become outdated, so they are not worth a write of their own.
+    forget(view, &mut record, |vector| versions_in_name(vector).is_some());
     record.versions.extend(needed.iter().filter_map(|vector| Some(((*vector).clone(), versions_in_name(vector)?))));
     let used: BTreeSet<_> =
         record.versions.values().flatten().map(|(name, version)| source_key(name, &version.tag)).collect();

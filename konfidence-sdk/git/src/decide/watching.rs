@@ -180,7 +180,11 @@ pub(super) fn watch(
             Some(release)
         }
         Some(reason) => release.after(Event::Failure { reason, successor: view.wanted.id.clone() }),
-        None if verdict.state == State::Running => release.after(Event::Ran),
+        // The new phase begins now, which saves a write of the record in the next decision.
+        None if verdict.state == State::Running => release.after(Event::Ran).map(|mut running| {
+            running.timers.entered.get_or_insert(now);
+            running
+        }),
         None => Some(release),
     };
     (record, Some(watch))

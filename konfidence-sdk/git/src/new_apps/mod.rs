@@ -79,6 +79,7 @@ impl NewApps {
         read: &Read<'_>,
         namespace: &Namespace,
         template: Option<&VectorTemplate>,
+        memory: &Memory,
     ) -> Result<Inputs, StoreError> {
         let record = namespace.value(&GIT_SETUP).unwrap_or_default();
         let mut inputs = Inputs {
@@ -95,7 +96,11 @@ impl NewApps {
             && let Some(name) = inputs.allowed.iter().find_map(|access| access.secret.as_ref())
         {
             let key = Key::<Secret>::new(&self.releases.settings.namespace, name);
-            inputs.secret = read.live().get(&key).await?.found().cloned();
+            let known = memory.inputs.as_ref().and_then(|last| last.secret.clone());
+            inputs.secret = match known.filter(|known| !memory.awaits_next_look && Key::of(&**known) == key) {
+                Some(known) => Some(known),
+                None => read.live().get(&key).await?.found().cloned(),
+            };
         }
         if !inputs.adds_apps {
             return Ok(inputs);
@@ -158,9 +163,16 @@ pub struct Memory {
     has_tried: bool,
     /// Why the last creation has failed.
     refusal: Option<String>,
+    /// Whether a decision has seen the end of the last look. The Secret is read again from then on.
+    awaits_next_look: bool,
 }
 
 impl Memory {
+    fn has_found_apps(&self) -> bool {
+        let look = self.job.as_ref().and_then(|job| job.attempt().latest()?.clone().ok());
+        look.and_then(|look| look.apps.clone()?.ok()).is_some_and(|survey| !survey.joining.is_empty())
+    }
+
     fn job_for(&self, inputs: &Inputs) -> Option<JobAttempt<Arc<Look>, String>> {
         if self.inputs.as_deref() == Some(inputs) { self.job.as_ref().map(RetriedJob::attempt) } else { None }
     }
@@ -191,12 +203,14 @@ impl Domain for NewApps {
     type Memory = Memory;
 
     async fn load(&self, read: &Read<'_>, key: &Self::Key, memory: &Memory) -> Result<Option<View>, StoreError> {
-        let namespace = read.live().get(key).await?;
+        // What is created rests on live reads. A look and a report need only the caches.
+        let own = if memory.has_found_apps() { read.live() } else { *read };
+        let namespace = own.get(key).await?;
         let Some(namespace) = namespace.present().filter(|namespace| namespace.has(&GIT_SETUP)) else {
             return Ok(None);
         };
-        let template = read.live().get(&Key::<VectorTemplate>::new(key.name(), TEMPLATE)).await?.found().cloned();
-        let inputs = Arc::new(self.inputs(read, namespace, template.as_deref()).await?);
+        let template = own.get(&Key::<VectorTemplate>::new(key.name(), TEMPLATE)).await?.found().cloned();
+        let inputs = Arc::new(self.inputs(read, namespace, template.as_deref(), memory).await?);
         Ok(Some(View {
             template,
             job: memory.job_for(&inputs),
@@ -238,6 +252,7 @@ impl Domain for NewApps {
     fn decided(memory: &mut Memory, view: &Option<View>, now: Timestamp) {
         if let (Some(job), Some(View { job: Some(seen), .. })) = (&mut memory.job, view) {
             job.decided(seen, now);
+            memory.awaits_next_look = !seen.is_running();
         }
     }
 

@@ -80,9 +80,8 @@ pub(super) fn adopt(
     Ok(Some(release))
 }
 
-/// Returns the write that shows the stored record to promotion and policy, unless the Stage has that already.
-pub(super) fn tell_stage(view: &View, app: &App, now: Timestamp) -> Option<Step<GitReleases>> {
-    let record = &view.record;
+/// Returns the write that shows `record` to promotion and policy, unless the Stage has that already. The record is stored first.
+pub(super) fn tell_stage(view: &View, app: &App, record: &Record, now: Timestamp) -> Option<Step<GitReleases>> {
     let mut in_git = app.in_git.clone();
     in_git.request = record.edit.as_ref().and_then(|edit| edit.adoption.clone());
     in_git.fault = None;
@@ -111,7 +110,7 @@ pub(super) fn tell_stage(view: &View, app: &App, now: Timestamp) -> Option<Step<
     // Promotion offers a vector as soon as it stands here, and then looks for its versions in the history.
     let write = Write::edit(&*view.stage, |stage| {
         stage.put(&IN_GIT, Some(&in_git));
-        eligibility::shown_history(view).inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
+        eligibility::shown_history(view, record).inspect(|history| stage.put(&VERSION_HISTORY, Some(history)));
     });
     Some(Step::write(Action::NoteGit, write))
 }

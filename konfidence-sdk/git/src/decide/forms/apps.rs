@@ -41,8 +41,12 @@ impl Form for App {
         format!("{}/{}", view.landscape, view.stage.name_any())
     }
 
+    fn tell_stage(&self, view: &View, record: &Record, now: Timestamp) -> Option<Step<GitReleases>> {
+        adoption::tell_stage(view, self, record, now)
+    }
+
     fn first_steps(&self, view: &View, now: Timestamp) -> Option<Steps> {
-        let step = adoption::tell_stage(view, self, now).or_else(|| learn_images(view))?;
+        let step = self.tell_stage(view, &view.record, now).or_else(|| learn_images(view))?;
         let mut steps = vec![confirm(&*view.deployment_target), step];
         // A cluster that was lost has missed the refresh after the commit.
         let is_syncing = view.record.committed.as_ref().is_some_and(|release| release.phase == Phase::Syncing);

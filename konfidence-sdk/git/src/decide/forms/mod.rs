@@ -51,6 +51,11 @@ pub(super) trait Form {
     /// Returns how a message names the Stage.
     fn name(&self, view: &View) -> String;
 
+    /// Returns the write of the Stage that follows the write of `record`, if one is needed.
+    fn tell_stage(&self, _view: &View, _record: &Record, _now: Timestamp) -> Option<Step<GitReleases>> {
+        None
+    }
+
     /// Returns the steps that have to end before anything else is decided, if there are any.
     fn first_steps(&self, _view: &View, _now: Timestamp) -> Option<Steps> {
         None
