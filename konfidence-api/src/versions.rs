@@ -22,13 +22,21 @@ pub(crate) async fn stages(call: &Call) -> Answer<Vec<LandscapeStage>> {
     Ok(if has_table { stages } else { Vec::new() })
 }
 
+/// Returns those of [`stages`] that belong to the app which the route names.
+pub(crate) async fn stages_of_app(call: &Call) -> Answer<Vec<LandscapeStage>> {
+    call.require_list::<VectorPromotionConfig>(&call.project).await?;
+    read::stages_of_app(call, &call.project, &call.name).await
+}
+
 pub(crate) async fn table(call: &Call, stages: &[LandscapeStage]) -> Answer<VersionTable> {
     let mut gates = Vec::new();
     for placed in stages {
         gates.extend(read::gates(call, &call.project, &placed.landscape, &placed.stage).await?);
     }
     let templates = read::visible(call, &call.project).await?;
-    let promotions = read::visible(call, &call.project).await?;
+    let names: BTreeSet<_> = stages.iter().map(|placed| placed.stage.name_any()).collect();
+    let mut promotions = read::visible::<VectorPromotion>(call, &call.project).await?;
+    promotions.retain(|promotion| names.contains(&promotion.spec.target.name));
     Ok(call.cached_project().versions_among(stages, &promotions, &gates, &templates).await?)
 }
 
@@ -61,7 +69,10 @@ pub(crate) fn waiting_stages(table: &VersionTable) -> Vec<(&str, usize)> {
 ///
 /// `Project::candidates` over the shared cache would also report on Stages that this user may not read.
 pub(crate) async fn candidates(call: &Call) -> Answer<Vec<Review>> {
-    let stages = stages(call).await?;
+    let mut stages = stages_of_app(call).await?;
+    if stages.is_empty() {
+        stages = self::stages(call).await?;
+    }
     let own = stages.iter().filter(|stage| stage.app().is_none_or(|app| app == call.name));
     let (targets, others): (Vec<_>, Vec<_>) = own.partition(|stage| stage.landscape == call.part);
     let target =

@@ -84,7 +84,7 @@ impl Explain {
             Failure::NotFound(format!("{noun} {}/{name} does not exist: check name and namespace", cluster.namespace))
         })?;
         if explanation.topic == "config" {
-            hints::no_controller(&cluster).await.into_iter().for_each(complain);
+            hints::no_controller(&cluster, None).await.into_iter().for_each(complain);
         }
         if let Some(format) = self.output {
             return format.print(&explanation);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_kube::election::lease_name;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query, StoreError};
+use konfidence_sdk_core::indexes::CONFIGS_BY_APP;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
@@ -66,9 +67,11 @@ async fn has_app(cluster: &Cluster, app: &str) -> Option<bool> {
     Some(table.rows.iter().any(|row| row.name.split('/').next() == Some(app)))
 }
 
-/// Returns a warning if a config of the command's namespace shows that no controller works on it.
-pub(crate) async fn no_controller(cluster: &Cluster) -> Option<String> {
-    let configs = cluster.store.list(&Query::<VectorPromotionConfig>::within(&*cluster.namespace)).await.ok()?;
+/// Returns a warning if a config of the command's namespace shows that no controller works on it. With `app`, only those of that app count.
+pub(crate) async fn no_controller(cluster: &Cluster, app: Option<&str>) -> Option<String> {
+    let all = Query::<VectorPromotionConfig>::within(&*cluster.namespace);
+    let query = app.into_iter().fold(all, |all, app| all.by(CONFIGS_BY_APP, app));
+    let configs = cluster.store.list(&query).await.ok()?;
     let is_old = |config: &VectorPromotionConfig| {
         let age = config.creation_timestamp().map(|created| cluster.clock.now().duration_since(created.0));
         age.and_then(|age| age.try_into().ok()).is_some_and(|age| cluster.clock.real_time(age) > UNATTENDED)
@@ -147,12 +150,12 @@ mod tests {
         let mut config = VectorPromotionConfig::new("to-dev", spec);
         config.metadata.namespace = Some(cluster.namespace.clone());
         let config = cluster.store.create(&config).await.expect("a config");
-        assert_eq!(no_controller(&cluster).await, None);
+        assert_eq!(no_controller(&cluster, None).await, None);
 
         cluster.clock = Arc::new(cluster.clock.now() + 2 * UNATTENDED);
-        assert!(no_controller(&cluster).await.expect("a warning").contains("config default/to-dev"));
+        assert!(no_controller(&cluster, None).await.expect("a warning").contains("config default/to-dev"));
         let promotions = Promotions::over(cluster.store.clone()).with_clock(cluster.clock.clone());
         promotions.reconcile(&Key::of(&*config)).await.expect("a pass");
-        assert_eq!(no_controller(&cluster).await, None);
+        assert_eq!(no_controller(&cluster, None).await, None);
     }
 }

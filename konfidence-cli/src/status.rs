@@ -109,13 +109,18 @@ impl Status {
     }
 
     async fn print(&self, cluster: &Cluster, status: project::Status) -> Result<(), Failure> {
-        hints::no_controller(cluster).await.into_iter().for_each(complain);
+        // With `components`, the name is that of no Stage.
+        let is_stage = |name: &&String| status.chains.iter().flat_map(|it| &it.stages).any(|it| it.name == **name);
+        let app = self.apps.first().filter(|_| self.apps.len() == 1).filter(is_stage);
+        hints::no_controller(cluster, app.map(String::as_str)).await.into_iter().for_each(complain);
         let mut serving = status.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.serving);
         if serving.any(|serving| serving.has_application) {
             hints::absent_controllers(cluster).await.into_iter().for_each(complain);
         }
         let printed = Printed { status, origins: origins::stored(cluster).await };
-        crate::git::apps::notes_on_checkout(cluster).await.into_iter().flatten().for_each(complain);
+        if self.apps.is_empty() {
+            crate::git::apps::notes_on_checkout(cluster).await.into_iter().flatten().for_each(complain);
+        }
         match self.output {
             Some(format) => format.print(&printed),
             None => printed.show(cluster, self.all || !self.apps.is_empty()).await,

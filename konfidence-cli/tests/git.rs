@@ -198,6 +198,7 @@ konfidence try | grep -F "konfidence try '{stage}/{app}.yaml' --stages dev,qa,pr
 git clone -q --depth 1 "file://$PWD" ~/shallow; (cd ~/shallow; konfidence init |& grep 'shallow clone of depth 1')
 konfidence init '{stage}/{app}.yaml' --from dev=prod |& grep 'comes before dev'
 konfidence init '{stage}/{app}.yaml' --project a |& grep 'will skip qa; .* --project a .* --stages dev,qa,prod'
+printf '# M\374ller\n' >konfidence.yaml; konfidence setup |& grep 'konfidence.yaml: line 1 is not UTF-8'
 : >konfidence.yaml; konfidence setup |& grep 'konfidence.yaml is empty'; rm konfidence.yaml
 konfidence init '{stage}/{app}.yaml' --stages dev,qa,prod --from prod=dev
 sed -i 's/from: dev/&, approvals: 2, checks: [{name: errors, for: 1m, prometheus: {server: main, query: up, max: 1}}]/' konfidence.yaml

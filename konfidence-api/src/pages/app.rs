@@ -22,8 +22,7 @@ use crate::versions;
 const MAX_RELEASES: usize = 12;
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
-    let mut stages = versions::stages(call).await?;
-    stages.retain(|stage| stage.app() == Some(&call.name));
+    let mut stages = versions::stages_of_app(call).await?;
     if stages.is_empty() {
         return Err(Problem::not_found(format!("the app {} of project {}", call.name, call.project)));
     }

@@ -38,7 +38,7 @@ pub(crate) use self::search::{Hit, search, search_so_far};
 pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{
     PlacedStage, gates, git_stages, has_only_apps, serving_vector, stage, stage_count, stage_title, stages,
-    stages_of_teams,
+    stages_of_app, stages_of_teams,
 };
 use crate::auth::Resource;
 use crate::digest::digest;

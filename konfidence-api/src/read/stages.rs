@@ -88,6 +88,16 @@ pub(crate) async fn git_stages(call: &Call, project: &str) -> Answer<Vec<Landsca
     Ok(all)
 }
 
+/// Returns the Stages of one app that the user may read.
+pub(crate) async fn stages_of_app(call: &Call, project: &str, app: &str) -> Answer<Vec<LandscapeStage>> {
+    let mut all = Vec::new();
+    for (landscape, namespace) in readable_namespaces(call, project).await? {
+        let found = call.service.store.get(&Key::<Stage>::new(namespace, app)).await?;
+        all.extend(found.filter(|stage| is_of_app(stage)).map(|stage| LandscapeStage::new(&landscape, stage)));
+    }
+    Ok(all)
+}
+
 /// Returns those of [`stages`] that belong to a team.
 pub(crate) async fn stages_of_teams(call: &Call, project: &str) -> Answer<Vec<Arc<Stage>>> {
     fn values(stage: &Stage) -> Vec<String> {

@@ -18,6 +18,8 @@ use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_git::GitProgram;
+use konfidence_sdk_core::marks::ledger::Ledger;
+use konfidence_sdk_core::marks::outages::Cause;
 use konfidence_sdk_core::registry::vector;
 use konfidence_sdk_git::project::internal::prove;
 use konfidence_sdk_git::project::{self, Project, Versions};
@@ -34,7 +36,8 @@ use crate::vector::Reader;
 
 /// Returns the project of a `konfidence.yaml`, if that exists and has the key `git`.
 pub(crate) fn project_in(path: &Path) -> Result<Option<Project>, Failure> {
-    let parsed = path.is_file().then(|| Project::parse(&manifest::read_text(path).ok()?)).flatten();
+    let text = path.is_file().then(|| manifest::read_text(path)).transpose()?;
+    let parsed = text.and_then(|text| Project::parse(&text));
     parsed.transpose().map_err(|why| Failure::Other(format!("{}: {why}", path.display())))
 }
 
@@ -50,11 +53,12 @@ pub(crate) fn program() -> GitProgram {
 
 /// Returns the DeploymentTarget through which a Stage is released by commits.
 pub(crate) async fn target_of(cluster: &Cluster, namespace: &str, stage: &str) -> Option<DeploymentTarget> {
-    let targets =
-        Api::<DeploymentTarget>::namespaced(cluster.client.clone(), namespace).list(&ListParams::default()).await;
-    let serves_it = |target: &DeploymentTarget| {
-        target.metadata.name.as_deref() == Some(stage) || target.spec.git.as_ref().is_none_or(|git| git.app.is_none())
-    };
+    let api = Api::<DeploymentTarget>::namespaced(cluster.client.clone(), namespace);
+    if let Some(own) = api.get(stage).await.ok().filter(|target| target.spec.type_ == GIT_TYPE) {
+        return Some(own);
+    }
+    let targets = api.list(&ListParams::default()).await;
+    let serves_it = |target: &DeploymentTarget| target.spec.git.as_ref().is_none_or(|git| git.app.is_none());
     targets.ok()?.into_iter().find(|target| target.spec.type_ == GIT_TYPE && serves_it(target))
 }
 
@@ -72,13 +76,21 @@ pub(crate) async fn diff(reader: &Reader, target: &DeploymentTarget, vector: &st
     project::diff(target, &versions(reader, vector).await?).map_err(Failure::Refused)
 }
 
+/// Returns what the controllers report about their disk, if that is full. It is not this machine's.
+async fn full_disk(cluster: &Cluster) -> Result<Option<String>, Failure> {
+    let stages = cluster.project().stages().await.map_err(|error| cluster.read_failure(error))?;
+    let mut outages = stages.iter().filter_map(|(_, stage)| Ledger::of(&**stage).outage);
+    let outage = outages.find(|outage| outage.cause == Cause::DiskFull && outage.ended.is_none());
+    Ok(outage.map(|outage| format!("the controllers report that {}", outage.message)))
+}
+
 /// Returns what `doctor` finds with the controllers' own credentials: what holds, and what is missing.
 pub(crate) async fn examine(cluster: &Cluster, project: &Project) -> Result<Vec<Result<String, String>>, Failure> {
     let namespace = Api::<Namespace>::all(cluster.client.clone()).get_opt(&project.name).await?.unwrap_or_default();
     let allowed = GIT_ACCESS.read(&namespace.metadata).transpose().map_err(Failure::other)?.unwrap_or_default();
     let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
     let git = program();
-    let mut findings = Vec::new();
+    let mut findings = Vec::from_iter(full_disk(cluster).await?.map(Err));
     for stage in &project.stages {
         let name = &stage.name;
         let proof = match project::secret_for(&stage.target, &allowed, &project.name) {

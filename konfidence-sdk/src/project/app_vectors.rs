@@ -16,8 +16,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::UnknownApp`] if no stage has the app, and [`ProjectError::Invalid`] if the app has several
     /// components and `version` does not stand for exactly one of its vectors.
     pub async fn app_vector(&self, app: &str, within: Option<&str>, version: &str) -> Result<String, ProjectError> {
-        let (stages, others): (Vec<_>, Vec<_>) =
-            self.stages().await?.into_iter().partition(|(name, _)| name.name == app);
+        let all = self.listing_entry_for(&[app.into()]).await?.policies().stages(&self.name).await?;
+        let (stages, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|(name, _)| name.name == app);
         let searched = stages.iter().filter(|(name, _)| within.is_none_or(|landscape| landscape == name.landscape));
         let history = searched.flat_map(|(_, stage)| InGit::of(&**stage).vectors).map(|entry| entry.vector);
         let mut vectors: BTreeSet<_> = history.filter(|vector| has_version(vector, version)).collect();

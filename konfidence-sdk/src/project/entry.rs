@@ -8,7 +8,7 @@ use konfidence_sdk_core::marks::{GATED, MARK, Marked};
 use konfidence_sdk_core::policy::internal::{accept_findings, cast_vote, require_approver};
 #[cfg(feature = "policy")]
 use konfidence_sdk_core::policy::{Policies, StageName};
-use konfidence_sdk_core::promotion::{Promotions, Refusal, is_version, split_vector};
+use konfidence_sdk_core::promotion::{Promotions, Refusal, ResolvedVector, is_version, split_vector};
 use konfidence_sdk_core::release::vector_version::is_called;
 use konfidence_sdk_core::release::versions::Versions;
 use konfidence_types::{TargetRef, VectorPromotion, VectorPromotionConfig};
@@ -134,6 +134,23 @@ impl<'a> Entry<'a> {
         Self { project, store, ports }
     }
 
+    /// Returns the same entry over another store.
+    #[cfg(feature = "policy")]
+    pub(super) fn over(&self, store: Arc<dyn ReleaseStore>) -> Self {
+        Self { project: self.project, store, ports: self.ports.clone() }
+    }
+
+    /// Returns the vector that `text` stands for in the flow `config`. That of an app needs none of the other apps.
+    pub(super) async fn resolve_vector(&self, config: &str, text: &str) -> Result<ResolvedVector, ProjectError> {
+        let key = Key::<VectorPromotionConfig>::new(self.project, config);
+        #[cfg(feature = "policy")]
+        if let Some(config) = self.store.get(&key).await?.filter(|config| config.has(&APP)) {
+            let promotions = self.listing(Some(&config.spec.target.name)).promotions();
+            return Ok(Box::pin(promotions.resolve_vector(&key, text)).await?);
+        }
+        Ok(Box::pin(self.promotions().resolve_vector(&key, text)).await?)
+    }
+
     pub(super) fn promotions(&self) -> Reconciler<Promotions> {
         Promotions::over(self.store.clone()).with_clock(self.ports.clock.clone()).with_events(self.ports.events.clone())
     }
@@ -209,8 +226,7 @@ impl<'a> Entry<'a> {
             self.require_writable(&config.spec.target).await?;
         }
         // A whole vector is promoted also by a user who may not read the rest of the project.
-        let vector =
-            if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
+        let vector = if is_version(vector) { self.resolve_vector(config, vector).await?.vector } else { vector.into() };
         let comment = request.comment_with_consent();
         let rehearsed = self.rehearsal().promote(&key, &vector, request.asked()).await?;
         self.ask_for(&rehearsed, request, promotions.promote(&key, &vector, request.asked().comment(&comment))).await

@@ -2,7 +2,7 @@
 
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::marks::apps::InGit;
-use konfidence_sdk_core::policy::{GateKind, StageGates, StageName};
+use konfidence_sdk_core::policy::{GateKind, StageName};
 use konfidence_types::GoDuration;
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
 
@@ -121,7 +121,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         let mut entry = self.entry(request.is_dry_run);
         let repeats = entry.notice_repeats();
         let policy = entry.policies().unfreeze(&self.name, target, &request.author.name).await?;
-        let (recorded, frozen) = (repeats.recorded_policy(policy).await, entry.other_freezes(target).await);
+        let (recorded, frozen) =
+            (repeats.recorded_policy(policy).await, entry.report_on(target).other_freezes(target).await);
         let texts = |all: Vec<(String, String)>| all.into_iter().map(|(_, text)| text).collect::<Vec<_>>();
         #[cfg(feature = "git")]
         let released = released.map(|mut released| {
@@ -138,7 +139,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Each comes after the name of its Stage.
     #[cfg(feature = "git")]
     async fn behind_gates(&self, target: &PolicyTarget) -> Result<Vec<(String, String)>, ProjectError> {
-        let table = self.versions().await?.unwrap_or_default();
+        let table = Box::pin(self.listing_entry_for(&target.stages).await?.versions()).await?.unwrap_or_default();
         let mut sentences = Vec::new();
         for row in table.rows.iter().filter(|row| target.includes_team(row.team.as_deref())) {
             let cells = table.stages.iter().zip(&row.cells).filter_map(|(stage, cell)| Some((stage, cell.as_ref()?)));
@@ -169,42 +170,36 @@ impl Entry<'_> {
         let mut recorded = repeats.recorded_policy(policy).await;
         let earlier = repeats.replaced_policy().await;
         recorded.warnings.extend(earlier.and_then(|earlier| replaced_freeze(&earlier, &recorded.object, now)));
-        Ok(recorded.with_warnings(self.other_updaters(target).await).with_warnings(self.running_rollouts(target).await))
+        let report = self.report_on(target);
+        let recorded = recorded.with_warnings(report.other_updaters(target).await);
+        Ok(recorded.with_warnings(report.running_rollouts(target).await))
     }
 
     async fn lift(mut self, name: &str, request: &Request) -> Result<Recorded<StagePolicy>, ProjectError> {
         // Afterwards, the Stages no longer name the policy.
-        let rollouts = self.rollouts_under(name).await;
+        let rollouts = self.listing(None).rollouts_under(name).await;
         let repeats = self.notice_repeats();
         let policy = self.policies().lift(&Key::new(self.project, name), &request.author.name).await?;
         Ok(repeats.recorded_policy(policy).await.with_warnings(rollouts))
     }
 
     async fn other_updaters(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
-        let mut stages = self.policies().stages(self.project).await?;
-        stages.retain(|(name, stage)| target.selects(&name.landscape, stage) && InGit::of(&**stage).is_read_only);
+        let mut stages = self.policies().stages_of(self.project, target).await?;
+        stages.retain(|(_, stage)| InGit::of(&**stage).is_read_only);
         let warnings = stages
             .iter()
             .map(|(name, _)| format!("another updater writes {name}, and a freeze does not stop that one"));
         Ok(warnings.collect())
     }
 
-    /// Returns the gates of the Stages that `target` selects.
-    async fn gates_of(&self, target: &PolicyTarget) -> Result<Vec<StageGates>, ProjectError> {
-        let policies = self.policies();
-        let mut all = policies.overview(self.project).await?;
-        all.retain(|gates| target.covers(&gates.stage.landscape, &gates.stage.name));
-        if target.team.is_some() {
-            let mut stages = policies.stages(self.project).await?;
-            stages.retain(|(name, stage)| target.selects(&name.landscape, stage));
-            all.retain(|gates| stages.iter().any(|(name, _)| *name == gates.stage));
-        }
-        Ok(all)
+    /// Returns an entry for the reads about the Stages of `target`.
+    fn report_on(&self, target: &PolicyTarget) -> Self {
+        self.listing(target.stages.first().filter(|_| target.stages.len() == 1).map(String::as_str))
     }
 
     async fn running_rollouts(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
         let mut warnings = Vec::new();
-        for gates in self.gates_of(target).await? {
+        for gates in self.policies().overview_of(self.project, target).await? {
             let has_users = gates.rollout.is_some_and(|rollout| rollout.traffic > 0 && !rollout.is_watched);
             if has_users {
                 warnings.push(format!("the rollout in {} goes on; {}", gates.stage, how_to_abort(&gates.stage)));
@@ -216,7 +211,7 @@ impl Entry<'_> {
     /// Returns the name of each Stage that is still frozen, with a sentence about that freeze.
     async fn other_freezes(&self, target: &PolicyTarget) -> Result<Vec<(String, String)>, ProjectError> {
         let mut warnings = Vec::new();
-        for gates in self.gates_of(target).await? {
+        for gates in self.policies().overview_of(self.project, target).await? {
             let freezes = gates.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
             let texts =
                 freezes.map(|gate| format!("by policy {}, {} is still {}", gate.policy, gates.stage, gate.message));

@@ -100,8 +100,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Promotion`] if the config does not exist, or if `vector` is a version that does not stand for
     /// exactly one vector.
     pub async fn resolve_vector(&self, config: &str, vector: &str) -> Result<ResolvedVector, ProjectError> {
-        let promotions = self.entry(false).promotions();
-        Ok(Box::pin(promotions.resolve_vector(&Key::new(&self.name, config), vector)).await?)
+        self.entry(false).resolve_vector(config, vector).await
     }
 
     /// Returns the vector to which [`roll_back`](Self::roll_back) would return a Stage.

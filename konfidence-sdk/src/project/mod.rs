@@ -12,6 +12,7 @@
 //! | `lookups` `app_vectors` | reading one Stage, and finding the vector that a version stands for |
 //! | `guards` | the checks before an approval: warnings, and risks that the approver must accept explicitly |
 //! | `releases` | counting an approval as a vote at a gate, and overriding gates for a rollback |
+//! | `listing` | the store for reports, which lists each kind once |
 //! | `rehearsal` | the store for dry runs, which keeps all writes in memory |
 //! | `repeats` | the store that tells a repeated decision from a new one |
 //! | `unknown` | the refusal of a misspelt project, stage or app |
@@ -37,6 +38,8 @@ mod gates;
 #[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
 mod git;
 mod guards;
+#[cfg(feature = "policy")]
+mod listing;
 mod lookups;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod operations;

@@ -104,7 +104,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 }
 
 impl Entry<'_> {
-    async fn status(&self) -> Result<Status, StoreError> {
+    pub(super) async fn status(&self) -> Result<Status, StoreError> {
         let mut overview = self.promotions().overview(self.project).await?;
         // Neither of these may look like a project in which nothing waits.
         overview.problems.extend(unreadable_flows(&overview));

@@ -29,6 +29,7 @@ pub(crate) struct State {
     /// While it has a list, pushes end there without an answer.
     pub(crate) held: Option<Vec<Commit>>,
     pub(crate) is_down: bool,
+    pub(crate) has_full_disk: bool,
     /// A hook rejects each commit whose message does not begin with this.
     pub(crate) title_prefix: &'static str,
     pub(crate) default_branch: Option<String>,
@@ -66,6 +67,9 @@ impl Host {
     }
 
     fn answer(&self) -> Result<&MemoryGit, GitError> {
+        if self.state().has_full_disk {
+            return Err(GitError::DiskFull("the disk is full".into()));
+        }
         if self.state().is_down { Err(GitError::Unavailable("the host is down".into())) } else { Ok(&self.git) }
     }
 

@@ -8,7 +8,7 @@ use konfidence_sdk::project::{Place, Project, ProjectError, Request, TestProject
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::{Fault, FaultyStore, Key, MemoryStore, ObjectStore, Patch, Verb};
 use konfidence_sdk::types::policy::StagePolicy;
-use konfidence_sdk::types::{GoDuration, Landscape};
+use konfidence_sdk::types::GoDuration;
 use serde_json::{Value, json};
 
 const DEV: Place<'_> = Place { landscape: "dev", name: "cart" };
@@ -88,8 +88,8 @@ fn v56_a_freeze_warns_of_another_updater() {
 fn d290_a_forbidden_read_for_a_warning_stops_no_freeze() {
     let shop = shop();
     let store = FaultyStore::new(shop.project().store().clone(), 0);
-    store.fail_next::<Landscape>(Verb::List, Fault::Forbidden);
-    store.fail_next::<StagePolicy>(Verb::List, Fault::Forbidden);
+    // A list that fails is repeated, so that each read has its own error.
+    (0..2).for_each(|_| store.fail_next::<StagePolicy>(Verb::List, Fault::Forbidden));
     let frozen = block_on(Project::open(store.clone(), "shop").freeze(PROD, &anna())).unwrap();
     assert_eq!(store.injected().len(), 2);
     assert!(frozen.warnings[0].starts_with("some warnings may be missing: "), "{:?}", frozen.warnings);

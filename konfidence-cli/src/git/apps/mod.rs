@@ -27,7 +27,7 @@ use crate::manifest;
 
 /// Returns the apps of a `konfidence.yaml`, if that exists and has the key `apps`.
 pub(crate) fn in_file(path: &Path) -> Result<Option<Apps>, Failure> {
-    let text = path.is_file().then(|| manifest::read_text(path).ok()).flatten();
+    let text = path.is_file().then(|| manifest::read_text(path)).transpose()?;
     if text.as_deref().is_some_and(is_empty_file) {
         return Err(Failure::Other(format!("{} is empty; delete it, and run `konfidence init`", path.display())));
     }
@@ -62,6 +62,7 @@ pub(crate) async fn examine(cluster: &Cluster, apps: &Apps) -> Result<Vec<Result
     plan.notes.iter().map(|note| format!("note: {note}")).for_each(crate::format::complain);
     let mut findings = plan.findings;
     findings.extend(lost_by_controllers(cluster, apps).await?.into_iter().map(Err));
+    findings.extend(super::full_disk(cluster).await?.map(Err));
     Ok(findings)
 }
 

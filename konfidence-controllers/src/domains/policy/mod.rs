@@ -114,7 +114,13 @@ fn below_root(facts: impl IntoIterator<Item = Fact>) -> Fact {
 
 /// Shows the gates of a policy as the first of its Stages has them.
 async fn gates_of_policy(store: KubeStore, clock: Arc<dyn Clock>, key: Key<StagePolicy>) -> Explained {
-    let stages = Policies::over(store).with_clock(clock).overview(key.namespace()).await?;
+    let Some(policy) = store.get(&key).await? else { return Ok(None) };
+    let (policies, mut target) = (Policies::over(store).with_clock(clock), policy.spec.target.clone());
+    let Some((first, _)) = policies.stages_of(key.namespace(), &target).await?.into_iter().next() else {
+        return Ok(None);
+    };
+    target.stages = vec![first.name];
+    let stages = policies.overview_of(key.namespace(), &target).await?;
     Ok(stages.into_iter().find(|it| it.policies.iter().any(|name| name == key.name())).map(|mut stage| {
         stage.gates.retain(|gate| gate.policy == key.name());
         (stage.promotions, stage.holding_traffic, stage.rollout) = Default::default();

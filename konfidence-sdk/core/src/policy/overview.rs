@@ -262,6 +262,8 @@ fn failure(view: &StageView, progress: &Progress) -> Option<String> {
     }
 }
 
+pub(super) type NamedStages = Vec<(StageName, std::sync::Arc<Stage>)>;
+
 impl Reconciler<Policies> {
     /// Returns the gates and the rollout of a Stage. Writes nothing.
     ///
@@ -284,12 +286,26 @@ impl Reconciler<Policies> {
 
     /// Returns the gates of every Stage of a project that has a policy. There are none where policies are not installed.
     pub async fn overview(&self, project: &str) -> Result<Vec<StageGates>, StoreError> {
+        self.gates_among(project, self.stages(project)).await
+    }
+
+    /// Does the same for the Stages that `target` selects.
+    #[doc(hidden)]
+    pub async fn overview_of(&self, project: &str, target: &PolicyTarget) -> Result<Vec<StageGates>, StoreError> {
+        self.gates_among(project, self.stages_of(project, target)).await
+    }
+
+    async fn gates_among(
+        &self,
+        project: &str,
+        stages: impl Future<Output = Result<NamedStages, StoreError>>,
+    ) -> Result<Vec<StageGates>, StoreError> {
         let (read, mut all) = (Reader::cached(self.store()), Vec::new());
         let policies = match read.list(&Query::<StagePolicy>::within(project)).await {
             Err(StoreError::NotServed { .. }) => return Ok(all),
             listed => Policy::all(&listed?),
         };
-        for (name, stage) in self.stages(project).await? {
+        for (name, stage) in stages.await? {
             if stage.has(&MARK)
                 || policies.iter().any(|it| it.target.selects(&name.landscape, &stage) && !it.is_lifted())
             {
@@ -300,18 +316,21 @@ impl Reconciler<Policies> {
     }
 
     /// Returns the Stages of a project, in the landscapes that the caller may read.
-    pub async fn stages(&self, project: &str) -> Result<Vec<(StageName, std::sync::Arc<Stage>)>, StoreError> {
-        let (read, mut all) = (Reader::cached(self.store()), Vec::new());
-        for landscape in read.list(&Query::<Landscape>::within(project)).await?.items {
-            let target = PolicyTarget::new(landscape.name_any(), Vec::new());
-            let stages = match load::stages_of(&read, project, &target).await {
-                Err(StoreError::Forbidden { .. }) => continue,
-                stages => stages?.unwrap_or_default(),
-            };
-            all.extend(
-                stages.into_iter().map(|stage| (StageName::new(project, &target.landscape, stage.name_any()), stage)),
-            );
+    pub async fn stages(&self, project: &str) -> Result<NamedStages, StoreError> {
+        let mut all = Vec::new();
+        for landscape in Reader::cached(self.store()).list(&Query::<Landscape>::within(project)).await?.items {
+            all.extend(self.stages_of(project, &PolicyTarget::new(landscape.name_any(), Vec::new())).await?);
         }
         Ok(all)
+    }
+
+    /// Returns the Stages that `target` selects. There are none if the caller may not read them.
+    #[doc(hidden)]
+    pub async fn stages_of(&self, project: &str, target: &PolicyTarget) -> Result<NamedStages, StoreError> {
+        let stages = match load::stages_of(&Reader::cached(self.store()), project, target).await {
+            Err(StoreError::Forbidden { .. }) => Vec::new(),
+            stages => stages?.unwrap_or_default(),
+        };
+        Ok(stages.into_iter().map(|it| (StageName::new(project, &target.landscape, it.name_any()), it)).collect())
     }
 }

@@ -246,6 +246,7 @@ fn uncommitted(stage: &Stage, ledger: &Ledger, version: String) -> Next {
         None if Hold::of(stage).is_some() || ledger.awaits_rollback => State::Held,
         None if ledger.awaits_source => State::WaitsForSource,
         None if request.is_some() => State::WaitsForMerge,
+        None if ledger.awaits_gates => State::WaitsForGates,
         None if reported(stage, STALLED).is_some() => State::Held,
         None => State::Deploying,
     };

@@ -42,7 +42,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// [`ProjectError::UnknownApp`] if no stage has one of the apps, and [`ProjectError::Store`] if a read fails.
     pub async fn status_of(&self, apps: &[String]) -> Result<Status, ProjectError> {
-        let mut status = self.status().await?;
+        let mut status = Box::pin(self.listing_entry_for(apps).await?.status()).await?;
         let rows = status.versions.iter().flat_map(|table| &table.rows);
         let known: BTreeSet<_> = rows.map(|row| row.app().to_owned()).collect();
         if let Some(app) = apps.iter().find(|app| !known.contains(*app)) {

@@ -17,7 +17,6 @@ mod configuration;
 mod decisions;
 mod effects;
 mod filters;
-mod listing;
 mod notes;
 mod outlook;
 mod phases;
@@ -112,7 +111,12 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
         gates: &[StageGates],
         templates: &[Arc<VectorTemplate>],
     ) -> Result<VersionTable, ProjectError> {
-        let overview = Box::pin(self.entry(false).promotions().overview(&self.name)).await?;
+        let app = stages.first().and_then(LandscapeStage::app);
+        let entry = match app.filter(|_| stages.iter().all(|stage| stage.app() == app)) {
+            Some(app) => self.entry(false).listing(Some(app)),
+            None => self.entry(false),
+        };
+        let overview = Box::pin(entry.promotions().overview(&self.name)).await?;
         Ok(table::table(&overview, stages, promotions, gates, templates, self.ports.clock.now()))
     }
 
@@ -147,7 +151,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 }
 
 impl Entry<'_> {
-    async fn versions(&self) -> Result<Option<VersionTable>, StoreError> {
+    pub(super) async fn versions(&self) -> Result<Option<VersionTable>, StoreError> {
         let stages = self.landscape_stages().await?;
         if !has_table(&stages) {
             return Ok(None);

@@ -47,7 +47,7 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// [`ProjectError::Store`] if a read fails.
     pub async fn outlook_of_stages(&self, landscape: &str, name: Option<&str>) -> Result<Vec<Fact>, ProjectError> {
         let target = PolicyTarget::new(landscape, Vec::from_iter(name.map(str::to_owned)));
-        Box::pin(self.listing_entry().outlook_of_stages(&target)).await
+        Box::pin(self.entry(false).listing(name).outlook_of_stages(&target)).await
     }
 
     /// Does the same as [`outlook_of_stages`](Self::outlook_of_stages) for the apps of `team` in `landscape`.

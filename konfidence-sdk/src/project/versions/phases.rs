@@ -1,8 +1,10 @@
 //! How far one version is on its way into one stage (V166, V167).
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+use konfidence_sdk_core::indexes::{CONFIGS_BY_APP, PROMOTIONS_BY_APP};
 use konfidence_sdk_core::marks::apps::{ADOPTED, InGit};
 use konfidence_sdk_core::marks::failures::FailedVersion;
 use konfidence_sdk_core::marks::holds::{Hold, OFFER};
@@ -100,10 +102,13 @@ impl Entry<'_> {
         };
         let all = wanted::parse(version, place.name, &present).map_err(ProjectError::Invalid)?;
         let mut way = Way { project: self.project, stages: &stages, flows: Vec::new(), promotions: Vec::new() };
-        // The lists grow with the project, and say nothing about a version that has arrived.
+        // The promotions say nothing about a version that has arrived.
         if !all.iter().all(|wanted| way.in_stage(target, wanted).is_some_and(|(it, _)| it < ReleasePhase::Waiting)) {
-            way.flows = self.store.list(&Query::<VectorPromotionConfig>::within(self.project)).await?.items;
-            way.promotions = self.store.list(&Query::<VectorPromotion>::within(self.project)).await?.items;
+            for name in stages.iter().map(|stage| stage.stage.name_any()).collect::<BTreeSet<_>>() {
+                way.flows.extend(self.store.list(&Query::within(self.project).by(CONFIGS_BY_APP, &name)).await?.items);
+                let promotions = Query::within(self.project).by(PROMOTIONS_BY_APP, name);
+                way.promotions.extend(self.store.list(&promotions).await?.items);
+            }
             way.promotions.sort_by_key(|promotion| std::cmp::Reverse(promotion.spec.sequence));
         }
         let findings = all.iter().map(|wanted| way.find(target, wanted, stages.len()));

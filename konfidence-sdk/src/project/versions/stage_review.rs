@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use serde::Serialize;
 
 use super::decisions::is_futile;
-use super::listing::Listing;
+use super::internal::is_of_app;
 use super::{LandscapeStage, Note, Review, code, review};
 use crate::project::entry::Entry;
 use crate::project::unknown::Sought;
@@ -64,9 +64,18 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
 
     /// Returns an entry that reads each kind once, and cannot write.
     pub(in crate::project) fn listing_entry(&self) -> Entry<'_> {
-        let mut entry = self.entry(false);
-        entry.store = Arc::new(Listing::over(self.store.clone()));
-        entry
+        self.entry(false).listing(None)
+    }
+
+    /// Returns such an entry that leaves out all other apps, if `apps` names exactly one app of a project with `apps`.
+    pub(in crate::project) async fn listing_entry_for(&self, apps: &[String]) -> Result<Entry<'_>, ProjectError> {
+        if let [app] = apps {
+            let own = self.entry(false).listing(Some(app));
+            if own.policies().stages(&self.name).await?.iter().any(|(_, stage)| is_of_app(stage)) {
+                return Ok(own);
+            }
+        }
+        Ok(self.listing_entry())
     }
 }
 

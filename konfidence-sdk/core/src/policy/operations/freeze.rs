@@ -116,7 +116,15 @@ impl Reconciler<Policies> {
     ///
     /// A [`Refusal`] if there is none.
     pub async fn unfreeze(&self, project: &str, target: &PolicyTarget, by: &str) -> Result<Arc<StagePolicy>, Refusal> {
-        self.lift(&Key::new(project, name_of(target)), by).await.map_err(|refusal| match refusal {
+        let key = Key::new(project, name_of(target));
+        let stored = self.store().get_live(&key).await?;
+        // Unless somebody has edited or deleted it, only the Stages of its target have its mark.
+        let lifted = if stored.is_some_and(|policy: Arc<StagePolicy>| policy.spec.target == *target) {
+            self.lift_from(&key, None, by).await
+        } else {
+            self.lift(&key, by).await
+        };
+        lifted.map_err(|refusal| match refusal {
             Refusal::Rule { .. } => refused(
                 "NotFrozen",
                 format!("there is no emergency stop {}: `konfidence get policies` shows those of stages, teams and landscapes, and a freeze in another policy ends when you edit that", name_of(target)),
@@ -139,6 +147,16 @@ impl Reconciler<Policies> {
             .into_iter()
             .find(|(_, stage)| stage.value(&MARK).is_some_and(|it| it.policies.contains_key(key.name())));
         let target = marked.map(|(stage, _)| PolicyTarget::new(stage.landscape, Vec::new())).or(listed);
+        self.lift_from(key, target, by).await
+    }
+
+    /// Lifts a policy, and gives it `target` if that is not its own.
+    async fn lift_from(
+        &self,
+        key: &Key<StagePolicy>,
+        target: Option<PolicyTarget>,
+        by: &str,
+    ) -> Result<Arc<StagePolicy>, Refusal> {
         self.put_policy(key, target.clone(), |policy| {
             // It is deleted when the Stages of its target have lost their marks.
             policy.spec.target = target.clone().unwrap_or_else(|| policy.spec.target.clone());

@@ -1,6 +1,7 @@
 //! A repository with apps in three stages and four clusters, under all domains that take part.
 
 mod clusters;
+mod costs;
 mod grants;
 mod histories;
 mod polls;
@@ -41,6 +42,7 @@ struct Fleet {
     store: MemoryStore,
     /// The same, with the requests of the domain `git`.
     recorded: RecordingStore<MemoryStore>,
+    of_history: RecordingStore<MemoryStore>,
     clock: Arc<ManualClock>,
     host: Arc<Host>,
     caches: Arc<Caches>,
@@ -66,6 +68,7 @@ impl Fleet {
         let (host, caches, lost, paused, controllers) = Default::default();
         let mut fleet = Self {
             recorded: RecordingStore::new(store.clone()),
+            of_history: RecordingStore::new(store.clone()),
             store,
             clock,
             host,
@@ -140,7 +143,7 @@ impl Fleet {
             self.controller(Promotions::over(store())),
             self.controller(Policies::over(store())),
             self.controller(Delivery::over(store(), delivery::Settings::default())),
-            self.controller(Histories::over(store())),
+            self.controller(Histories::over(self.of_history.clone())),
         ];
     }
 

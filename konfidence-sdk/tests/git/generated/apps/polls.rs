@@ -61,6 +61,17 @@ fn v81_a_missing_secret_is_an_outage() {
 }
 
 #[test]
+fn v179_a_full_disk_is_one_note_and_no_fault_of_the_host() {
+    let mut fleet = at_rest();
+    fleet.host.state().has_full_disk = true;
+    fleet.wait(40);
+    assert_eq!(outage(&fleet, "dev"), Some(OutageCause::DiskFull));
+    let notes = block_on(fleet.project().versions()).unwrap().unwrap().notes;
+    let notes: Vec<_> = notes.iter().filter(|note| note.stage == "dev").collect();
+    assert!(matches!(&notes[..], [only] if only.text.contains("the disk is full")), "{notes:?}");
+}
+
+#[test]
 fn v81_a_green_status_that_cannot_be_closed_is_an_outage() {
     let mut fleet = Fleet::new(&["cart"], "pullRequest: true", false);
     fleet.release("dev/cart", "2-ok");

@@ -65,6 +65,19 @@ fn v40_each_cell_says_what_runs_waits_or_has_failed() {
 }
 
 #[test]
+fn v40_a_release_that_a_freeze_has_stopped_waits_for_gates() {
+    let mut fleet = Fleet::new(&["cart"], "", false);
+    fleet.release("dev/cart", "2-ok");
+    fleet.host.state().is_down = true;
+    assert!(fleet.approve("prod/cart"));
+    fleet.wait(10);
+    fleet.policy("prod", json!({"gates": [{"name": "sale", "freeze": {"until": "2028-01-01T00:00:00Z"}}]}));
+    fleet.host.state().is_down = false;
+    fleet.wait(60);
+    assert!(fleet.rows()[0].ends_with("1-ok → 2-ok waits for gates"), "{:?}", fleet.rows());
+}
+
+#[test]
 fn v41_v43_a_review_has_the_evidence_of_all_skipped_versions() {
     let mut fleet = Fleet::new(&["postgres", "web"], "", false);
     fleet.host.git.commit("main", "dev/postgres", "tag: 2-ok \nreplicas: 3");

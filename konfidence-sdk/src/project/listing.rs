@@ -1,4 +1,6 @@
-//! The store of a report about a whole project. It lists each kind once in each namespace, and answers all reads from that (V44).
+//! The store of a report. It lists each kind once in each namespace, and answers all reads from that (V44).
+//!
+//! For a report about one app, those lists leave out the Stages, targets, configs and promotions of the others (V176).
 
 use std::any::{Any, TypeId};
 use std::collections::HashMap;
@@ -6,22 +8,46 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use futures::lock::Mutex;
+use konfidence_sdk_core::indexes::{CONFIGS_BY_APP, PROMOTIONS_BY_APP};
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::policy::GateRecord;
 use serde_json::json;
 
-use crate::project::ReleaseStore;
-use crate::store::{Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError};
+use super::ReleaseStore;
+use super::entry::Entry;
+use crate::store::{Index, Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError};
 
 /// The [`Objects`] of each kind, by their namespace or by the name of an object that has none.
 type Copies = HashMap<(TypeId, String), Box<dyn Any + Send>>;
 
-/// A read-only, caching wrapper around a store, for building a report about a whole project.
+impl<'a> Entry<'a> {
+    /// Returns an entry that reads each kind once, and cannot write. With `app`, it sees only the Stages of that name.
+    pub(super) fn listing(&self, app: Option<&str>) -> Entry<'a> {
+        let listing = Listing { store: self.store.clone(), app: app.map(str::to_owned), copies: Mutex::default() };
+        self.over(Arc::new(listing))
+    }
+}
+
+/// Returns the index that finds the objects of one app, if each app has its own objects of this kind.
+fn by_app<K: Object>() -> Option<Index<K>> {
+    fn by_name<K: Object>() -> Index<K> {
+        Index::<K>::new("name", |object| Vec::from_iter(object["metadata"]["name"].as_str().map(str::to_owned)))
+            .typed(|object| Vec::from_iter(object.meta().name.clone()))
+            .selectable("metadata.name")
+    }
+    let all: [&dyn Any; 4] = [&by_name::<Stage>(), &by_name::<DeploymentTarget>(), &CONFIGS_BY_APP, &PROMOTIONS_BY_APP];
+    all.into_iter().find_map(|index| index.downcast_ref().copied())
+}
+
+/// A read-only, caching wrapper around a store, for building a report.
 ///
 /// The wrapper lists each resource kind once in each namespace, and answers later reads from that list. All writes
 /// fail.
-#[derive(Clone)]
-pub(super) struct Listing {
+struct Listing {
     store: Arc<dyn ReleaseStore>,
-    copies: Arc<Mutex<Copies>>,
+    app: Option<String>,
+    copies: Mutex<Copies>,
 }
 
 struct Objects<K> {
@@ -55,9 +81,14 @@ impl<K: Object> Objects<K> {
 }
 
 impl Listing {
-    /// Wraps `store`, starting with an empty cache.
-    pub(super) fn over(store: impl ReleaseStore + 'static) -> Self {
-        Self { store: Arc::new(store), copies: Arc::default() }
+    /// Returns the query for the copy of a namespace. `None`: no selector finds the app's objects, so there is no copy.
+    fn query<K: Object>(&self, namespace: &str) -> Option<Query<K>> {
+        let all = Query::within(namespace);
+        let Some(app) = &self.app else { return Some(all) };
+        match by_app() {
+            Some(index) => Some(all.by(index, app)),
+            None => (TypeId::of::<K>() != TypeId::of::<GateRecord>()).then_some(all),
+        }
     }
 
     /// Calls `answer` with the copy that has the object of `key`.
@@ -72,7 +103,8 @@ impl Listing {
             let items = if is_global {
                 Some(Vec::from_iter(self.store.get(key).await?))
             } else {
-                match self.store.list(&Query::<K>::within(key.namespace())).await {
+                let Some(query) = self.query::<K>(key.namespace()) else { return Ok(None) };
+                match self.store.list(&query).await {
                     Ok(listed) => Some(listed.items).filter(|_| listed.unreadable.is_empty()),
                     Err(outage @ StoreError::Unavailable { .. }) => return Err(outage),
                     Err(_) => None,
@@ -97,7 +129,9 @@ where
     dyn ReleaseStore: ObjectStore<K>,
 {
     async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
-        match self.read(key, &|copy| copy.get(key.name())).await? {
+        // A gate may refer to the Stage of another app.
+        let is_partial = self.app.as_ref().is_some_and(|app| app != key.name()) && by_app::<K>().is_some();
+        match self.read(key, &|copy| copy.get(key.name())).await?.filter(|found| !is_partial || !found.is_empty()) {
             Some(mut found) => Ok(found.pop()),
             None => self.store.get(key).await,
         }
