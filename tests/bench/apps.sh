@@ -1,7 +1,7 @@
 #!/bin/bash
 # Projects of up to 200 apps in three stages, each on a real API server of its own, with Gitea. Two builds and a bare script release them.
 #
-#   [RUNS="new:20 old:20"] apps.sh NEW-FOLDER OLD-FOLDER GITEA ETCD KUBE-APISERVER
+#   [RUNS="new:20 old:20"] [ADMISSION=false] apps.sh NEW-FOLDER OLD-FOLDER GITEA ETCD KUBE-APISERVER
 #
 # The API server is also the observed cluster, with an Application, a Deployment and a pod for each Stage. The Applications show
 # every version, so that no applier takes a share of the processors.
@@ -22,6 +22,7 @@ ratio() {
 memory() { awk '/VmRSS/ { print $2 / 1024 }' "/proc/$controllers/status"; }
 own_time() { awk '{ print ($14 + $15) / 100 }' "/proc/$controllers/stat"; }
 time_of_git() { awk '{ print ($16 + $17) / 100 }' "/proc/$controllers/stat"; }
+time_of_server() { awk '{ sum += $14 + $15 } END { print sum / 100 }' "/proc/$etcd/stat" "/proc/$apiserver/stat"; }
 # It counts those of the controllers and of the command.
 requests() { wc -l <"$home/audit"; }
 # Prints the requests after the first so many by their sort, as means over a number of Stages.
@@ -41,10 +42,12 @@ is_quiet() { local before; before=$(requests); sleep 4; (($(requests) - before <
 start_server() {
     etcd --data-dir "etcd-$name" --unsafe-no-fsync --listen-peer-urls "http://127.0.0.1:$((port + 3))" \
         --{listen,advertise}-client-urls="http://127.0.0.1:$((port + 2))" &>etcd.log &
+    etcd=$!
     kube-apiserver --etcd-servers "http://127.0.0.1:$((port + 2))" --{bind,advertise}-address=127.0.0.1 --secure-port $((port + 1)) \
         --tls-cert-file tls.crt --tls-private-key-file tls.key --token-auth-file tokens --authorization-mode RBAC --endpoint-reconciler-type none \
         --service-account-issuer bench --service-account{,-signing}-key-file=tls.key --disable-admission-plugins ServiceAccount \
         --audit-policy-file policy --audit-log-path audit --audit-log-maxsize 0 &>server.log &
+    apiserver=$!
     await kubectl get --raw /readyz
     kubectl create -f "$root/deploy/crds" -f - >/dev/null <<END
 ---
@@ -54,6 +57,7 @@ start_server() {
   scope: Namespaced, names: {kind: Application, plural: applications}, versions: [{name: v1alpha1, served: true, storage: true,
   schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
 END
+    if ${ADMISSION:-true}; then kubectl create -f "$root"/deploy/manifests/*admission* >/dev/null; fi
     await kubectl wait crd --all --for condition=Established
     KUBECONFIG=$home/controller konfidence-controllers --domains delivery,git,history,landscape,policy,promotion \
         --listen 127.0.0.1:0 --leader-elect false --git-namespace konfidence-system &>controllers.log &
@@ -83,7 +87,7 @@ create_workloads() {
         pod="metadata: {name: $app-$stage, labels: {app: $app}}, spec: {containers: [{name: main, image: '$app:v1'}]}"
         echo "---
 {apiVersion: argoproj.io/v1alpha1, kind: Application, metadata: {name: $app-$stage}, spec: {},
-  status: {sync: {status: Synced}, health: {status: Healthy}, summary: {images: [$(seq -s , -f "'$app:v%g'" 9)]}}}
+  status: {sync: {status: Synced}, health: {status: Healthy}, summary: {images: [$(seq -s , -f "'$app:v%g'" 12)]}}}
 ---
 {apiVersion: apps/v1, kind: Deployment, metadata: {name: $app-$stage}, spec: {selector: {matchLabels: {app: $app}}, template: {$pod}}}
 ---
@@ -106,29 +110,27 @@ measure_script() {
 }
 
 measure_setup() {
-    local began=$EPOCHREALTIME sent
-    sent=$(requests)
+    local began=$EPOCHREALTIME sent of_server
+    sent=$(requests) of_server=$(time_of_server)
     as_admin setup --yes --ca-file "$home/ca.crt" >/dev/null
+    await runs dev v2 "$apps"; await runs staging v2 "$apps"; await runs prod v1 "$apps"
     note setup "$EPOCHREALTIME - $began"
-    pace=3 await runs dev v2 "$apps"; pace=3 await runs staging v2 "$apps"; pace=3 await runs prod v1 "$apps"
     await is_quiet
+    note setup-cpu-of-server "$(time_of_server) - $of_server"
     note setup-requests "($(requests) - $sent) / $apps / 3"
     sorts "$sent" $((apps * 3))
 }
 
 measure_release() {
-    local command began own of_git sent lost
-    [ "$build" = old ] || command=$(konfidence diff --to prod | grep -o 'approve --all .*')
-    own=$(own_time) of_git=$(time_of_git) sent=$(requests) lost=$(lost_pushes) began=$EPOCHREALTIME
-    if [ "$build" = old ]; then
-        seq -f app%g-to-prod-2 "$apps" | KUBECONFIG=$home/admin xargs -P 4 -n 1 konfidence approve >/dev/null
-    else
-        KUBECONFIG=$home/admin xargs konfidence <<<"$command" >/dev/null
-    fi
+    local command began own of_git of_server sent lost
+    command=$(konfidence diff --to prod | grep -o 'approve --all .*')
+    own=$(own_time) of_git=$(time_of_git) of_server=$(time_of_server) sent=$(requests) lost=$(lost_pushes) began=$EPOCHREALTIME
+    KUBECONFIG=$home/admin xargs konfidence <<<"$command" >/dev/null
     await in_prod v2 "$apps"
     note release "$(last_commit) - $began"
     pace=3 await runs prod v2 "$apps"
     await is_quiet
+    note release-cpu-of-server "$(time_of_server) - $of_server"
     note release-cpu-of-git "$(time_of_git) - $of_git"
     note release-cpu "$(own_time) - $own + $(time_of_git) - $of_git"
     note release-requests "($(requests) - $sent) / $apps"
@@ -137,23 +139,25 @@ measure_release() {
 }
 
 measure_rest() {
-    local before
+    local before sent
     sleep 45
-    before="$(own_time) - $(time_of_git)"
+    before="$(own_time) - $(time_of_git)" sent=$(requests)
     sleep 120
+    note rest-requests "($(requests) - $sent) / 2"
+    sorts "$sent" 2
     note rest-cpu "($(own_time) + $(time_of_git) - $before) / 2"
     note memory "$(memory)"
 }
 
-# Prints the seconds from the approval of one version to its commit, after another writer has moved the branch.
+# Prints the seconds from the approval of one version to its commit. With a second argument, another writer moves the branch first.
 approval_time() {
     local began
-    git pull -q --ff-only; sed -i "s/tag: v./tag: v$1/" dev/app1.yaml; git commit -qam build; git push -q 2>/dev/null
+    git pull -q --ff-only; sed -i "s/tag: v[0-9]*/tag: v$1/" dev/app1.yaml; git commit -qam build; git push -q 2>/dev/null
     pace=2 await runs staging "v$1" 1
-    sleep "$1"
-    git -C "$server" update-ref refs/heads/main "$(git -C "$server" commit-tree -m other -p main 'main^{tree}')"
+    sleep $((3 + $1 % 5))
+    [ -z "${2-}" ] || git -C "$server" update-ref refs/heads/main "$(git -C "$server" commit-tree -m other -p main 'main^{tree}')"
     began=$EPOCHREALTIME
-    konfidence approve "app1-to-prod-$1" >/dev/null
+    konfidence approve app1 --to prod --version "v$1" >/dev/null
     await in_prod "v$1" 1
     awk "BEGIN { print $(last_commit) - $began }"
 }
@@ -170,7 +174,8 @@ git config --global user.email team@example.com
 git config --global http.extraHeader "Authorization: token $KONFIDENCE_GIT_TOKEN"
 for user in admin controller observer; do
     token=t$(openssl rand -hex 16)
-    echo "$token,$user,$user,system:masters" >>tokens
+    # The admission policies know the controllers by their name.
+    echo "$token,${user/controller/system:serviceaccount:konfidence-system:konfidence-controllers},$user,system:masters" >>tokens
     echo "current-context: it
 contexts: [{name: it, context: {cluster: it, user: it}}]
 clusters: [{name: it, cluster: {server: 'https://localhost:$((port + 1))', certificate-authority: $home/ca.crt}}]
@@ -196,10 +201,13 @@ for run in ${RUNS:-script:100 old:100 new:100 new:20 new:200}; do
     if ((apps == 100)); then
         measure_rest
         note approval "$(for number in {3..7}; do approval_time "$number"; done | sort -n | sed -n 3p)"
+        note approval-after-commit "$(for number in {8..12}; do approval_time "$number" other; done | sort -n | sed -n 3p)"
     fi
     { jobs -p | xargs kill -9; wait; } 2>/dev/null
 done
 ratio "seconds until the last commit, over the script" release.{new,script}:100
 ratio "processor seconds of that release, over the script" release-cpu.{new,script}:100
-for figure in release release-cpu release-requests setup setup-requests rest-cpu memory approval; do ratio "$figure, over the old build" "$figure".{new,old}:100; done
+for figure in setup{,-requests,-cpu-of-server} approval{,-after-commit} release{,-requests,-cpu,-cpu-of-server} rest-{requests,cpu} memory; do
+    ratio "$figure, over the old build" "$figure".{new,old}:100
+done
 for figure in release release-cpu; do ratio "$figure of 200 apps, over 20" "$figure".new:{200,20}; done

@@ -259,8 +259,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// The commit of 0.1.9, with which `cargo xtask bench apps` compares.
-const COMPARED_RELEASE: &str = "72d64d9a";
+/// The commit of 0.1.10, with which `cargo xtask bench apps` compares.
+const COMPARED_RELEASE: &str = "a64d2ff6";
 
 /// Builds the benchmarks and the programs that they measure as those are published, and runs them.
 fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
@@ -289,6 +289,11 @@ fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
             server.etcd(),
             server.kube_apiserver(),
         ]));
+    }
+    if arguments.first().is_some_and(|name| name == "calls") {
+        let build = ["build", "--release", "--package=bench", "--package=konfidence-cli"];
+        program::succeed(program::cargo(root, &build).args(["--bin=bench", "--bin=konfidence"]))?;
+        return program::succeed(Command::new(program::target_directory()?.join("release/bench")).args(arguments));
     }
     let build = ["build", "--profile=dist", "--package=bench", "--package=konfidence-controllers"];
     program::succeed(program::cargo(root, &build).args([

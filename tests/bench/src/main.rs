@@ -11,10 +11,11 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`assembly`], [`chain`], [`cluster`], [`console`],
-//! [`forecast`], [`impact`], [`pipeline`], [`promotion`], [`releases`],  [`routing`] and [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`assembly`], [`calls`], [`chain`], [`cluster`],
+//! [`console`], [`forecast`], [`impact`], [`pipeline`], [`promotion`], [`releases`],  [`routing`] and [`upgrade`].
 
 mod assembly;
+mod calls;
 mod chain;
 mod client;
 mod cluster;
@@ -72,6 +73,8 @@ enum Command {
     },
     /// The assembly of vectors in a real registry, beside a bare client
     Assembly(assembly::Options),
+    /// How each command, page and method grows with the number of apps
+    Calls(calls::Options),
     /// All domains together: their cost while unused, and the time from a push to a response through Traefik
     Chain(chain::Options),
     /// Agents: a flip beside a local one, the requests of an idle agent, and what many cost their hub
@@ -115,6 +118,7 @@ async fn main() -> ExitCode {
         None => promotion::run(&cli.promotion).await,
         Some(Command::Apiserver { rounds }) => run(rounds).await,
         Some(Command::Assembly(options)) => Box::pin(assembly::run(&options)).await,
+        Some(Command::Calls(options)) => Box::pin(calls::run(&options)).await,
         Some(Command::Chain(options)) => Box::pin(chain::run(&options)).await,
         Some(Command::Cluster(options)) => Box::pin(cluster::run(&options)).await,
         Some(Command::Pipeline(options)) => Box::pin(pipeline::run(&options)).await,
