@@ -135,6 +135,8 @@ spec:
         - spec
         title: StageVersion
         type: object
+    selectableFields:
+    - jsonPath: .spec.stageRef.name
     served: true
     storage: true
     subresources:

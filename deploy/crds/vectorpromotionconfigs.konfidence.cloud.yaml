@@ -310,6 +310,9 @@ spec:
         - spec
         title: VectorPromotionConfig
         type: object
+    selectableFields:
+    - jsonPath: .spec.source.name
+    - jsonPath: .spec.target.name
     served: true
     storage: true
     subresources:

@@ -299,6 +299,9 @@ spec:
     selectableFields:
     - jsonPath: .spec.vectorPromotionConfigName
     - jsonPath: .status.state
+    - jsonPath: .spec.source.name
+    - jsonPath: .spec.target.name
+    - jsonPath: .status.promotedStageRef.name
     served: true
     storage: true
     subresources:

@@ -320,6 +320,8 @@ spec:
         - spec
         title: VectorActivation
         type: object
+    selectableFields:
+    - jsonPath: .spec.stage
     served: true
     storage: true
     subresources:

@@ -63,6 +63,7 @@ rules:
   verbs:
   - get
   - list
+  - watch
 - apiGroups:
   - konfidence.cloud
   resources:
