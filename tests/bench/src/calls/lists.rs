@@ -1,4 +1,4 @@
-//! The calls that are measured, in their order. `APP` stands for the app of a round.
+//! The calls that are measured, in their order. `APP` stands for the app of a round, and `CODE` for the code of a review.
 
 use std::fmt;
 
@@ -61,8 +61,8 @@ const COMMANDS_FOR_AN_APP: [(&str, i32); 26] = [
     ("detach APP --to prod --dry-run", 0),
     ("freeze APP --to staging -m incident", 0),
     ("lift freeze.staging.APP", 0),
-    ("approve APP --to staging --version v3", 0),
-    ("wait APP --to staging --version v3", 0),
+    ("approve APP --to staging --version CODE", 0),
+    ("wait APP --to staging --version v3 --timeout 1m", 0),
     ("rollback APP --to staging -m wrong", 0),
     ("release APP --to staging", 0),
 ];
@@ -117,10 +117,10 @@ const PAGES_OF_THE_PROJECT: [&str; 13] = [
 ];
 
 macro_rules! methods {
-    ($app:ident; $($name:ident($($argument:expr),*);)*) => {
-        [$(Call::Method(stringify!($name), |project, $app| Box::pin(async move {
+    ($project:ident, $app:ident; $($name:ident($($argument:expr),*);)*) => {
+        [$(Call::Method(stringify!($name), |$project, $app| Box::pin(async move {
             _ = $app;
-            Ok(Box::pin(project.$name($($argument),*)).await.map(drop)?)
+            Ok(Box::pin($project.$name($($argument),*)).await.map(drop)?)
         }))),*]
     };
 }
@@ -135,13 +135,13 @@ fn dry_run() -> Request {
 }
 
 pub(super) fn all() -> Vec<(Scope, Call)> {
-    let of_app = methods! { app;
+    let of_app = methods! { shop, app;
         stage(prod(app));
         vector(prod(app));
         gates(prod(app));
         held(prod(app));
         candidates(prod(app));
-        candidate(prod(app), "v2");
+        candidate(prod(app), &shop.candidates(prod(app)).await?[0].version);
         phase(prod(app), "v2");
         app_vector(app, None, "v2");
         status_of(&[app.into()]);
@@ -152,14 +152,14 @@ pub(super) fn all() -> Vec<(Scope, Call)> {
         outlook_of_stages("prod", Some(app));
         outlook_of_rollout(prod(app));
         approve(&format!("{app}-to-prod-2"), &dry_run());
-        approve_version(prod(app), "v2", &dry_run());
+        approve_version(prod(app), &shop.candidates(prod(app)).await?[0].version, &dry_run());
         reject(&format!("{app}-to-prod-2"), &dry_run());
         promote(&format!("{app}-to-prod"), &format!("git//versions:{app}=v2"), &dry_run());
         suspend(&format!("{app}-to-prod"), &dry_run());
         freeze(prod(app), &dry_run());
         override_version(prod(app), &["soak"], &dry_run());
     };
-    let of_project = methods! { app;
+    let of_project = methods! { shop, app;
         status();
         versions();
         stages();

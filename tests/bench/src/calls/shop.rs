@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::project::Project;
+use konfidence_sdk::project::{Place, Project};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -65,10 +65,14 @@ impl Shop {
 
     /// Returns the processor seconds of `call` for `app`, which begins when the server is at rest.
     pub(super) async fn cost(&self, call: &Call, app: &str) -> BenchResult<f64> {
-        let mut code = String::new();
-        if matches!(call, Call::Command(line, _) if line.contains("CODE")) {
-            code = self.project.review_stage("prod", &[]).await?.code;
-        }
+        let code = match call {
+            Call::Command(line, _) if line.contains("--code CODE") => self.project.review_stage("prod", &[]).await?.code,
+            Call::Command(line, _) if line.contains("--version CODE") => {
+                let mut reviews = self.project.candidates(Place { landscape: "staging", name: app }).await?;
+                reviews.pop().ok_or("nothing waits")?.version
+            }
+            _ => String::new(),
+        };
         let processes = [self.server.id().ok_or("the server has ended")?, std::process::id()];
         let mut before = Threads::default();
         while before.time_since(processes) > REST / 4 {
@@ -81,7 +85,7 @@ impl Shop {
             Call::Page(path) => self.get(&path.replace("APP", app)).await.map(|()| 0.0),
             Call::Method(_, method) => method(&self.project, app).await.map(|()| 0.0),
         };
-        Ok(of_command.map_err(|why| format!("{call}: {why}"))? + before.time_since(processes).as_secs_f64())
+        Ok(of_command? + before.time_since(processes).as_secs_f64())
     }
 
     /// Runs the command, and returns the processor seconds of it and its git.
