@@ -19,6 +19,8 @@ use konfidence_sdk_core::promotion::awaits_clearance;
 use konfidence_sdk_pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
 
 use crate::act::{Action, Extent, Operation, StageOperation};
+use crate::auth::Right;
+use crate::lock::lock;
 use crate::problem::Answer;
 use crate::read::{
     self, Area, Board, Call, Flow, app_page, count, encode, gates, pipelines, stage_title, visible, voter,
@@ -162,11 +164,11 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
         }
         let board = Board::of(&call.service, project).await?;
         if board.counts.keys().any(|(_, waits, _)| *waits) && may(Operation::Approve(String::new()), project).await? {
+            let mut granted = Vec::new();
             for flow in board.flows.iter().filter(|flow| flow.summary.waiting > 0) {
                 for promotion in flow.waiting() {
                     // A user who has voted, or whose vote would not count, has nothing to decide.
-                    let vote = Action::new(Operation::Approve(String::new()), project, &promotion.name_any());
-                    if !awaits_clearance(promotion) || vote.can(call).await?.allowed {
+                    if !awaits_clearance(promotion) || can_vote(call, flow, promotion, &mut granted).await? {
                         decisions.push(Decision::Promotion(flow.clone(), promotion.clone()));
                     }
                 }
@@ -215,6 +217,30 @@ pub(crate) async fn newest(call: &Call, projects: &[String]) -> Answer<Vec<Decis
         _ => true,
     });
     Ok(all)
+}
+
+/// Returns whether the user's vote for `promotion` would count. Every page asks that for all promotions, so the flow keeps the
+/// prediction, and `granted` collects the rights that the user was found to have.
+async fn can_vote(call: &Call, flow: &Flow, promotion: &VectorPromotion, granted: &mut Vec<Right>) -> Answer<bool> {
+    let key = (call.user.id.clone(), promotion.name_any());
+    let known = lock(&flow.votes).get(&key).cloned();
+    let needs = match known {
+        Some(needs) => needs,
+        None => match Action::new(Operation::Approve(String::new()), flow.project(), &key.1).needs(call).await {
+            Err(problem) if problem.status >= 500 => return Ok(false),
+            predicted => lock(&flow.votes).entry(key).or_insert(predicted.ok()).clone(),
+        },
+    };
+    let Some(needs) = needs else { return Ok(false) };
+    for right in needs {
+        if !granted.contains(&right) {
+            if !call.may(&right, flow.project()).await? {
+                return Ok(false);
+            }
+            granted.push(right);
+        }
+    }
+    Ok(true)
 }
 
 /// Returns whether it is worth reading the gates of `flow` for a rollback. Through git, they also hold one that has started.

@@ -1,11 +1,14 @@
 //! The versions and candidates of a project that is released through git. Pages and routes both read them here, with the same permissions.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::versions::internal::reviews_of;
 use konfidence_sdk::project::versions::{Cell, Review, Row, VersionTable};
+use konfidence_sdk::store::{ObjectStore, Query};
 use konfidence_sdk::types::{TargetRef, VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk_core::indexes::PROMOTIONS_BY_APP;
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_sdk_git::project::internal::LandscapeStage;
 
@@ -35,9 +38,18 @@ pub(crate) async fn table(call: &Call, stages: &[LandscapeStage]) -> Answer<Vers
     }
     let templates = read::visible(call, &call.project).await?;
     let names: BTreeSet<_> = stages.iter().map(|placed| placed.stage.name_any()).collect();
-    let mut promotions = read::visible::<VectorPromotion>(call, &call.project).await?;
-    promotions.retain(|promotion| names.contains(&promotion.spec.target.name));
+    let mut promotions = Vec::new();
+    if read::count::<VectorPromotion>(call, &call.project).await? > Some(0) {
+        for name in names {
+            promotions.extend(promotions_to(call, &name).await?);
+        }
+    }
     Ok(call.cached_project().versions_among(stages, &promotions, &gates, &templates).await?)
+}
+
+/// Lists the promotions to the Stages with one name. The caller has checked the user's right.
+async fn promotions_to(call: &Call, name: &str) -> Answer<Vec<Arc<VectorPromotion>>> {
+    Ok(call.service.store.list(&Query::within(&call.project).by(PROMOTIONS_BY_APP, name)).await?.items)
 }
 
 /// Keeps the rows that fit `filter`, with their notes and decisions.
@@ -78,7 +90,8 @@ pub(crate) async fn candidates(call: &Call) -> Answer<Vec<Review>> {
     let target =
         targets.first().ok_or_else(|| Problem::not_found(format!("the app {} in {}", call.name, call.part)))?;
     let reference = TargetRef::stage(&call.part, target.stage.name_any());
-    let mut waiting = call.list::<VectorPromotion>().await?;
+    call.require_list::<VectorPromotion>(&call.project).await?;
+    let mut waiting = promotions_to(call, &reference.name).await?;
     waiting.retain(|promotion| promotion.spec.target == reference && !Phase::of_promotion(promotion).is_terminal());
     Ok(reviews_of(&call.name, waiting, target, &others, call.now()))
 }

@@ -155,12 +155,17 @@ impl Action {
         if let Some(can) = self.obstacle(call).await? {
             return Ok(can);
         }
+        Ok(match self.needs(call).await {
+            Ok(rights) => missing(call, &self.project, rights).await?.map_or_else(Can::yes, Can::not),
+            Err(problem) => Can::not(problem.detail),
+        })
+    }
+
+    /// Predicts the rights that its first write needs, or the refusal that comes before it.
+    pub(crate) async fn needs(&self, call: &Call) -> Answer<Vec<Right>> {
         let store = Acting::dry(call.service.store.clone());
         let outcome = self.dry_run(call, store.clone()).await;
-        let Some(written) = store.intended() else {
-            return Ok(outcome.map_or_else(|problem| Can::not(problem.detail), |_| Can::yes()));
-        };
-        Ok(missing(call, &self.project, self.operation.rights_for(&written)).await?.map_or_else(Can::yes, Can::not))
+        store.intended().map_or_else(|| outcome.map(|_| Vec::new()), |written| Ok(self.operation.rights_for(&written)))
     }
 
     /// Returns what it would do now, with this user's rights (W139).

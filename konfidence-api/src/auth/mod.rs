@@ -51,7 +51,7 @@ pub(crate) struct User {
     pub(crate) groups: Vec<String>,
     via: Via,
     /// A digest of name and groups, under which rights are cached.
-    id: String,
+    pub(crate) id: String,
 }
 
 enum Via {

@@ -14,7 +14,7 @@ use konfidence_sdk_core::promotion::{
     FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
 };
 
-use crate::auth::Resource;
+use crate::auth::{Resource, Right};
 use crate::digest::digest;
 use crate::lock::lock;
 use crate::problem::{Answer, Problem};
@@ -33,7 +33,14 @@ pub(crate) struct Flow {
     pub(crate) stage_state: Option<StageState>,
     /// Names of the candidates for which a gate lacks votes.
     lacking_votes: BTreeSet<String>,
+    /// Names of the promotions that are not worth a person's look (V43).
+    futile: BTreeSet<String>,
+    /// The rights that a vote was predicted to need, by the user's ID and the promotion's name.
+    pub(crate) votes: Mutex<HashMap<(String, String), VoteNeeds>>,
 }
+
+/// `None`: the vote would be refused.
+type VoteNeeds = Option<Vec<Right>>;
 
 impl Flow {
     /// Returns the flow that the route names.
@@ -60,11 +67,15 @@ impl Flow {
                 .filter(|it| it.gates.iter().any(|gate| gate.votes.is_some() && !gate.passes()));
             lacking_votes.extend(lacking.map(|promotion| promotion.name));
         }
-        let mut flow =
-            Self { name: key.name().to_owned(), config, snapshot, summary, stage_state: None, lacking_votes };
+        let (name, futile, votes) = (key.name().to_owned(), BTreeSet::new(), Mutex::default());
+        let mut flow = Self { name, config, snapshot, summary, stage_state: None, lacking_votes, futile, votes };
         flow.summary.waiting = flow.waiting().count();
-        let [source, target] = flow.ends().map(|end| flow.stage(&end).map(|stage| StageState::of(stage)));
-        Ok(Some(Self { stage_state: source.filter(|source| source.has_failed()).or(target), ..flow }))
+        let [source, target] = flow.ends().map(|end| flow.stage(&end).map(|stage| &**stage));
+        let through_git = target.filter(|target| is_through_git(target));
+        let futile = flow.snapshot.members().filter(|it| through_git.is_some_and(|stage| is_futile(it, source, stage)));
+        let futile = futile.map(|promotion| promotion.name_any()).collect();
+        let [source, target] = [source, target].map(|stage| stage.map(StageState::of));
+        Ok(Some(Self { stage_state: source.filter(|source| source.has_failed()).or(target), futile, ..flow }))
     }
 
     /// Returns whether its source or its target has failed.
@@ -114,8 +125,7 @@ impl Flow {
 
     /// Returns whether a candidate is not worth a person's look (V43).
     pub(crate) fn is_futile(&self, promotion: &VectorPromotion) -> bool {
-        let [source, target] = self.ends().map(|end| self.stage(&end).map(|stage| &**stage));
-        target.is_some_and(|target| is_through_git(target) && is_futile(promotion, source, target))
+        promotion.metadata.name.as_ref().is_some_and(|name| self.futile.contains(name))
     }
 
     /// Returns the candidates that wait for approval, highest sequence first.

@@ -115,8 +115,18 @@ pub(crate) async fn stages_of_teams(call: &Call, project: &str) -> Answer<Vec<Ar
 
 /// Returns whether the project has apps, and no Stage that its team has declared itself.
 pub(crate) async fn has_only_apps(call: &Call, project: &str) -> Answer<bool> {
-    let stages = stages(call, project).await?.unwrap_or_default();
-    Ok(!stages.is_empty() && stages.iter().all(|placed| is_of_app(&placed.stage)))
+    fn values(stage: &Stage) -> Vec<String> {
+        Vec::from_iter((!is_of_app(stage)).then(|| "declared".to_owned()))
+    }
+    const BY_ORIGIN: Index<Stage> =
+        Index::new("origin", |stage| Stage::deserialize(stage).as_ref().map(values).unwrap_or_default()).typed(values);
+
+    for namespace in readable_namespaces(call, project).await?.into_values() {
+        if !call.service.store.list(&Query::within(namespace).by(BY_ORIGIN, "declared")).await?.items.is_empty() {
+            return Ok(false);
+        }
+    }
+    Ok(stage_count(call, project).await? > Some(0))
 }
 
 pub(crate) async fn stage_count(call: &Call, project: &str) -> Answer<Option<usize>> {

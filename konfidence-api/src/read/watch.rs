@@ -11,6 +11,7 @@ use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::{Key, Namespace, Object, ObjectStore};
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::pipeline::{Approval, Environment, Order, Preparation, Product, Serving};
+use konfidence_sdk::types::policy::GateRecord;
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate, label};
 use konfidence_sdk::upgrade::Upgrades;
 use konfidence_sdk::{BoxFuture, ResourceExt};
@@ -123,6 +124,8 @@ struct Touch {
     added: isize,
     /// The flow of a promotion.
     flow: Option<String>,
+    /// The name of the Stage that a `GateRecord` is about.
+    stage: Option<String>,
     /// The projects that a Namespace was or is labelled for.
     parents: Vec<String>,
 }
@@ -136,7 +139,9 @@ impl Touch {
         });
         let parsed = || sides().flatten().map(|object| &**object as &dyn Any);
         let promotion = parsed().find_map(<dyn Any>::downcast_ref::<VectorPromotion>);
+        let record = parsed().find_map(<dyn Any>::downcast_ref::<GateRecord>);
         Self {
+            stage: record.and_then(|record| Some(record.spec.stage.split_once('/')?.1.to_owned())),
             resource: Resource::of::<K>(),
             namespace,
             name,
@@ -152,7 +157,7 @@ fn parent(namespace: &Namespace) -> Option<String> {
 }
 
 async fn record(service: &Service, area: Area, touch: Touch) {
-    let Touch { resource, namespace, name, added, flow, parents } = touch;
+    let Touch { resource, namespace, name, added, flow, stage, parents } = touch;
     let projects = match &*resource.kind {
         "Namespace" => parents,
         "Stage" | "VectorActivation" => {
@@ -177,7 +182,8 @@ async fn record(service: &Service, area: Area, touch: Touch) {
                 }
             }
             Area::Promotion | Area::Templates | Area::Policy | Area::Assembly => {
-                service.boards.touch(&project, &resource.kind, flow.as_deref(), &name);
+                let (kind, name) = stage.as_ref().map_or((&*resource.kind, &name), |stage| ("Stage", stage));
+                service.boards.touch(&project, kind, flow.as_deref(), name);
                 // The view of a flow shows the states and vectors of all these kinds.
                 service.changes.publish(&project, &project, Resource::of::<VectorPromotionConfig>());
                 service.changes.publish(&project, &namespace, resource.clone());

@@ -8,7 +8,9 @@ use konfidence_sdk_core::kernel::{self, Changed, Reader, keys};
 use konfidence_sdk_core::release::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from, is_of_app};
 use konfidence_sdk_core::store::{Index, Key, Namespace, Object, Query, StoreError};
 use konfidence_types::Stage;
-use konfidence_types::delivery::{DeploymentTarget, Endpoint, EndpointSlice, GatewayRef, VectorDeployment, label};
+use konfidence_types::delivery::{
+    DeploymentTarget, Endpoint, EndpointSlice, GatewayRef, VectorDeployment, annotation, label,
+};
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use kube::core::ResourceExt;
 use serde::Deserialize;
@@ -124,6 +126,10 @@ pub(super) async fn by_deployment(read: &Read<'_>, changed: &Changed<VectorDeplo
 /// Returns the Stages in a namespace, and in the landscapes of the project that it is, whose hosts it allows.
 pub(super) async fn by_namespace(read: &Read<'_>, changed: &Changed<Namespace>) -> Found {
     let mut units = stages_in(read, changed.key.name()).await?;
+    // Each new policy of a project comes here.
+    if changed.readable().is_some_and(|project| !project.annotations().contains_key(annotation::ALLOWED_HOSTS)) {
+        return Ok(units);
+    }
     for landscape in read.list(&Query::all().by(NAMESPACES_BY_PARENT, changed.key.name())).await?.items {
         units.extend(stages_in(read, &landscape.name_any()).await?);
     }

@@ -75,6 +75,20 @@ impl Releases<'_> {
         author: &Author,
         comment: &str,
     ) -> Result<Endorsed, ProjectError> {
+        let endorsed = self.record(key, reviewed, author, comment).await?;
+        #[cfg(feature = "policy")]
+        let endorsed = self.with_closed_gates(endorsed).await?;
+        Ok(endorsed)
+    }
+
+    /// Makes the writes of [`endorse`](Self::endorse), and does not look for gates that are still closed.
+    pub(super) async fn record(
+        self,
+        key: &Key<VectorPromotion>,
+        reviewed: Option<&str>,
+        author: &Author,
+        comment: &str,
+    ) -> Result<Endorsed, ProjectError> {
         let (promotion, refusal) =
             match self.promotions.approve(key, Asked::by(&author.name).comment(comment).reviewed(reviewed)).await {
                 Ok(promotion) => (promotion, None),
@@ -110,7 +124,7 @@ impl Releases<'_> {
         let promotion = if has_started {
             created
         } else {
-            match self.endorse(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
+            match self.record(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
                 Err(refusal) if is_denial(&refusal) => created,
                 approved => approved?.promotion,
             }
@@ -143,7 +157,14 @@ impl Releases<'_> {
             (Err(uncounted), None) if uncounted.store_error().is_none() => (true, Some(uncounted.to_string())),
             (Err(refusal), _) => return Err(refusal.into()),
         };
-        Ok(Endorsed { closed: self.closed(&promotion).await?, changed, uncounted, ..Endorsed::new(promotion) })
+        Ok(Endorsed { changed, uncounted, ..Endorsed::new(promotion) })
+    }
+
+    pub(super) async fn with_closed_gates(self, endorsed: Endorsed) -> Result<Endorsed, ProjectError> {
+        if !endorsed.promotion.has(&GATED) {
+            return Ok(endorsed);
+        }
+        Ok(Endorsed { closed: self.closed(&endorsed.promotion).await?, ..endorsed })
     }
 
     async fn pass_gates(

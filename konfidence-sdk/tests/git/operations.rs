@@ -7,8 +7,8 @@ use konfidence_sdk::kernel::Classified;
 use konfidence_sdk::project::{Place, Project, ProjectError, Request, TestProject};
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::{Fault, FaultyStore, Key, MemoryStore, ObjectStore, Patch, Verb};
-use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::GoDuration;
+use konfidence_sdk::types::policy::StagePolicy;
 use serde_json::{Value, json};
 
 const DEV: Place<'_> = Place { landscape: "dev", name: "cart" };

@@ -1,6 +1,7 @@
 //! The table of kinds, its indexes, and the units that a changed object affects.
 
 use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::VectorActivation;
 use konfidence_types::policy::{GateRecord, Job, PolicyTarget, StagePolicy};
 use konfidence_types::{Conditions, Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
@@ -9,14 +10,14 @@ use serde_json::Value;
 
 use super::load::{Read, policies_of, stages_of};
 use super::snapshot::Policy;
-use super::{Policies, StageName, Unit, active};
+use super::{Policies, StageName, Unit, active, mistakes};
 use crate::indexes::{
     CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET,
     RECORDS_BY_STAGE,
 };
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{self, Changed, KindUse, KindVisitor, keys};
-use crate::marks::{GATED, GUARDED, MARK, Marked};
+use crate::marks::{GATED, GUARDED, MARK, Mark, Marked};
 use crate::release::stages::trim_template;
 use crate::store::{Index, Key, Namespace, Query, StoreError};
 
@@ -125,7 +126,7 @@ async fn by_policy(read: &Read<'_>, changed: &Changed<StagePolicy>) -> Found {
     units.insert(Unit::Project(project.into()));
     // The change may have ended a cycle or a conflict that another policy reports.
     for other in read.list(&Query::<StagePolicy>::within(project)).await?.items {
-        if other.is(konfidence_types::condition_type::STALLED) {
+        if other.is(STALLED) {
             units.extend(units_of(read, project, &Policy::of(&other)).await?);
         }
     }
@@ -145,12 +146,43 @@ async fn by_project(read: &Read<'_>, project: &str) -> Found {
     Ok(units)
 }
 
+/// Each new policy changes the Namespace of its project. This is called for the state before that and for the one after, so it can
+/// leave out a policy that is enforced and has its target in both.
 async fn by_namespace(read: &Read<'_>, changed: &Changed<Namespace>) -> Found {
-    let mut units = by_project(read, changed.key.name()).await?;
-    for place in names_of(read, changed.key.name(), "").await? {
+    let (project, mut units) = (changed.key.name(), Keys::new());
+    let mut guarded = changed.readable().and_then(|it| it.value(&GUARDED)).unwrap_or_default();
+    for policy in Policy::all(&read.list(&Query::within(project)).await?) {
+        units.insert(Unit::Project(project.into()));
+        if is_ready(&policy) && guarded.get(&policy.name) == Some(&policy.target) {
+            guarded.remove(&policy.name);
+        } else {
+            units.insert(Unit::Policy(Key::new(project, &policy.name)));
+        }
+    }
+    for target in guarded.values() {
+        units.extend(covered(read, project, target).await?);
+    }
+    for place in names_of(read, project, "").await? {
         units.extend(by_project(read, &place.project).await?);
     }
     Ok(units)
+}
+
+/// Returns whether a policy is in force, and has reported that all is well with its generation.
+fn is_ready(policy: &Policy) -> bool {
+    policy.object.as_ref().is_some_and(|it| {
+        let observed = it.status.as_ref().and_then(|status| status.observed_generation);
+        !it.spec.lifted && !policy.is_unreadable && it.is(READY) && observed == it.metadata.generation
+    })
+}
+
+/// Returns whether `stage`, in the state that it has or had, may change the status of `policy`. That status takes a look at all
+/// Stages of the policy, which each step of each release must not cost.
+fn shows_in_status(stage: &Stage, mark: &Mark, policy: &Policy) -> bool {
+    !is_ready(policy)
+        || mark.policies.get(&policy.name) != Some(&policy.version)
+        || !policy.target.stages.is_empty()
+        || mistakes::may_depend_on(stage, policy)
 }
 
 /// Returns the names that projects have for a Stage.
@@ -171,11 +203,12 @@ async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
     let mut units = Keys::new();
     for stage in names_of(read, changed.key.namespace(), changed.key.name()).await? {
         let project = &*stage.project;
-        let marked = changed.readable().and_then(|it| it.value(&MARK)).unwrap_or_default().policies.into_keys();
+        let mark = changed.readable().and_then(|it| it.value(&MARK)).unwrap_or_default();
         let mut covering = policies_of(read, &stage).await?;
         covering.retain(|policy| changed.readable().is_none_or(|it| policy.target.includes_team(it.team())));
-        let covering = covering.into_iter().map(|policy| policy.name);
-        units.extend(marked.chain(covering).map(|name| Unit::Policy(Key::new(project, name))));
+        let left = mark.policies.keys().filter(|name| covering.iter().all(|policy| policy.name != **name));
+        let shown = covering.iter().filter(|it| changed.readable().is_none_or(|own| shows_in_status(own, &mark, it)));
+        units.extend(left.chain(shown.map(|it| &it.name)).map(|name| Unit::Policy(Key::new(project, name))));
         for policy in read.list(&Query::within(project).by(POLICIES_BY_UPSTREAM, stage.to_string())).await?.items {
             units.extend(covered(read, project, &policy.spec.target).await?);
             units.insert(Unit::Policy(Key::of(&*policy)));

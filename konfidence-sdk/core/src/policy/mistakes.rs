@@ -35,11 +35,19 @@ pub(super) async fn examine_for(
     stage: &Stage,
     policy: &mut Policy,
 ) -> Result<(), StoreError> {
-    examine_rollout_for(stage, policy);
+    policy.mistake = policy.mistake.take().or_else(|| mistake_in_rollout_for(stage, policy));
     if policy.mistake.is_none() {
         policy.mistake = waits_for_other_app(read, project, stage, policy).await?;
     }
     Ok(())
+}
+
+/// Returns whether `policy` may have a mistake because of `stage`, or be free of one.
+pub(super) fn may_depend_on(stage: &Stage, policy: &Policy) -> bool {
+    let has_checks = policy.rollout().is_some_and(|rollout| !rollout.checks.is_empty());
+    mistake_in_rollout_for(stage, policy).is_some()
+        || (has_checks && stage.has(&CLUSTER))
+        || policy.upstream().any(|upstream| !upstream.name.is_empty())
 }
 
 /// Returns the components of an app's Stage. `None`: it is no app, or has no vector yet.
@@ -77,13 +85,13 @@ async fn waits_for_other_app(
     Ok(None)
 }
 
-/// Notes a mistake that depends on how `stage` is updated (D42). That is known once delivery has reported on it.
-fn examine_rollout_for(stage: &Stage, policy: &mut Policy) {
+/// Returns a mistake that depends on how `stage` is updated (D42). That is known once delivery has reported on it.
+fn mistake_in_rollout_for(stage: &Stage, policy: &Policy) -> Option<String> {
     let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
     // While an agent does not act, the conditions are those of the hub.
     let is_by_agent = || condition(conditions, READY).is_some_and(|ready| ready.status != "Unknown");
     let is_reported = !conditions.is_empty() && (!stage.has(&CLUSTER) || is_by_agent());
-    let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
+    policy.rollout().filter(|_| is_reported).and_then(|rollout| {
         let (name, checks) = (stage.name_any(), || rollout.checks.iter());
         let mut local = checks().filter(|it| it.job.is_some() || it.http.as_ref().is_some_and(|http| http.service.is_some()));
         if let Some(check) = local.next().filter(|_| InGit::of(stage).is_remote) {
@@ -111,8 +119,7 @@ fn examine_rollout_for(stage: &Stage, policy: &mut Policy) {
         }
         let check = &checks().find(|it| it.prometheus.as_ref().is_some_and(|query| query.preset.is_some()))?.name;
         Some(format!("check {check} has a preset, but Stage {name} has no route; write a query"))
-    });
-    policy.mistake = policy.mistake.take().or(mistake);
+    })
 }
 
 /// A store without a schema accepts these too.

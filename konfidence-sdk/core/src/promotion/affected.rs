@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate, annotation};
 use kube::core::ResourceExt;
+use serde::Deserialize;
 
+use super::decide::clearance::is_new;
 use super::objects::dropped_fields::trim_owners;
 use super::objects::source_gate::awaits_source;
 use super::snapshot::ring;
@@ -20,7 +22,7 @@ use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{Changed, KindUse, KindVisitor, Reader, keys};
 use crate::marks::{GUARDED, Marked, REQUIRE_SOURCE_ROLLOUT};
 use crate::release::deployed::is_failing;
-use crate::release::stages::trim_template;
+use crate::release::stages::{recorded_namespace, trim_template};
 use crate::store::{Index, Key, Listed, Object, Query, StoreError, narrowed};
 
 type Read<'a> = Reader<'a, dyn PromotionStore>;
@@ -41,6 +43,15 @@ fn awaited_source(promotion: &VectorPromotion) -> Vec<String> {
     let source = &promotion.spec.source;
     let landscape = source.landscape.iter().filter(|_| awaits_source(promotion));
     landscape.map(|landscape| format!("{landscape}/{}", source.name)).collect()
+}
+
+/// The Stages for which the Namespace of their project says whether they are guarded (G3).
+const NEW_STAGES: Index<Stage> =
+    Index::<Stage>::new("new", |object| Stage::deserialize(object).as_ref().map(newness).unwrap_or_default())
+        .typed(newness);
+
+fn newness(stage: &Stage) -> Vec<String> {
+    Vec::from_iter(is_new(stage).then(|| "new".to_owned()))
 }
 
 /// Declares the kinds that a decision reads.
@@ -84,7 +95,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
     let stage = KindUse::<Stage, _>::watched(|read, stage| Box::pin(by_stage(read, stage))).verbs([Get, Patch]);
     // Another controller updates a Stage's status frequently, so such a change ends no back-off. Only the source gate
     // reads it, for which a status that does not parse may look absent: the gate stays closed (R70).
-    let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]).packed();
+    let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]).indexed([NEW_STAGES]).packed();
     kinds.kind(stage.seen_by(|promotions, stage, is_deleted| match &stage.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Stage(stage.key.clone())),
         Ok(stage) => promotions.inbox.saw_stage(stage),
@@ -155,9 +166,16 @@ async fn by_namespace(read: &Read<'_>, namespace: &Changed<Namespace>) -> Result
     ablate!(NamespaceAffectsNothing => return Ok(Keys::new()));
     let name = namespace.key.name();
     let claiming: Listed<Landscape> = read.list(&Query::all().by(LANDSCAPES_BY_NAMESPACE, name)).await?;
+    let mut keys = Keys::new();
     // G3
-    let is_guarded = namespace.readable().is_some_and(|project| project.has(&GUARDED));
-    let mut keys = if is_guarded { configs(read, Query::within(name)).await? } else { Keys::new() };
+    if namespace.readable().is_some_and(|project| project.has(&GUARDED)) {
+        let landscapes: Listed<Landscape> = read.list(&Query::within(name)).await?;
+        for managed in landscapes.items.iter().filter_map(|landscape| recorded_namespace(landscape)) {
+            for stage in read.list(&Query::within(managed).by(NEW_STAGES, "new")).await?.items {
+                keys.extend(by_stage(read, &Changed::of(stage)).await?);
+            }
+        }
+    }
     for landscape in claiming.items {
         keys.extend(by_landscape(read, &Key::of(&*landscape)).await?);
     }

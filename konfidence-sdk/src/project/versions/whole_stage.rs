@@ -172,12 +172,22 @@ impl Entry<'_> {
         let releases = Releases { promotions: &self.promotions(), policies: &self.policies() };
         let approve = |review: Review| async move {
             let key = Key::new(self.project, &review.promotion);
-            let result = releases.endorse(&key, Some(&review.vector), &request.author, &request.comment).await;
+            let result = releases.record(&key, Some(&review.vector), &request.author, &request.comment).await;
             let result = result.map(|endorsed| Endorsed { warnings: review.warnings.clone(), ..endorsed });
             AppApproval { review, result, waits: Vec::new() }
         };
         let approvals: Vec<_> = reviews.into_iter().map(approve).collect();
-        stream::iter(approvals).buffered(CONCURRENCY).collect().await
+        let recorded: Vec<_> = stream::iter(approvals).buffered(CONCURRENCY).collect().await;
+        let report = self.listing(None);
+        let releases = Releases { promotions: &report.promotions(), policies: &report.policies() };
+        let mut approvals = Vec::new();
+        for mut approval in recorded {
+            if let Ok(endorsed) = approval.result {
+                approval.result = releases.with_closed_gates(endorsed).await;
+            }
+            approvals.push(approval);
+        }
+        approvals
     }
 
     /// The approvals are stored, so a read that fails here only leaves out the waits.

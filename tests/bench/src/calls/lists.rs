@@ -38,7 +38,7 @@ impl fmt::Display for Call {
 }
 
 /// Those with exit code 3 find nothing to act on, because no rollout is under way.
-const COMMANDS_FOR_AN_APP: [(&str, i32); 26] = [
+const COMMANDS_FOR_AN_APP: [(&str, i32); 24] = [
     ("status APP", 0),
     ("diff APP --to prod", 0),
     ("explain APP --to prod", 0),
@@ -59,15 +59,13 @@ const COMMANDS_FOR_AN_APP: [(&str, i32); 26] = [
     ("retry APP --to prod", 0),
     ("promote APP v2 --to prod", 0),
     ("detach APP --to prod --dry-run", 0),
-    ("freeze APP --to staging -m incident", 0),
-    ("lift freeze.staging.APP", 0),
     ("approve APP --to staging --version CODE", 0),
     ("wait APP --to staging --version v3 --timeout 1m", 0),
     ("rollback APP --to staging -m wrong", 0),
     ("release APP --to staging", 0),
 ];
 
-const COMMANDS_FOR_THE_PROJECT: [&str; 17] = [
+const COMMANDS_FOR_THE_PROJECT: [&str; 19] = [
     "status",
     "status --team odd",
     "diff --to prod",
@@ -81,6 +79,8 @@ const COMMANDS_FOR_THE_PROJECT: [&str; 17] = [
     "unfreeze landscape/prod",
     "freeze --team odd --to prod -m incident",
     "unfreeze --team odd --to prod",
+    "freeze landscape/staging -m incident",
+    "lift freeze.staging",
     "doctor",
     "setup --check",
     "setup --dry-run",

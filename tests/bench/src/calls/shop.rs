@@ -66,7 +66,9 @@ impl Shop {
     /// Returns the processor seconds of `call` for `app`, which begins when the server is at rest.
     pub(super) async fn cost(&self, call: &Call, app: &str) -> BenchResult<f64> {
         let code = match call {
-            Call::Command(line, _) if line.contains("--code CODE") => self.project.review_stage("prod", &[]).await?.code,
+            Call::Command(line, _) if line.contains("--code CODE") => {
+                self.project.review_stage("prod", &[]).await?.code
+            }
             Call::Command(line, _) if line.contains("--version CODE") => {
                 let mut reviews = self.project.candidates(Place { landscape: "staging", name: app }).await?;
                 reviews.pop().ok_or("nothing waits")?.version

@@ -1,8 +1,13 @@
 //! The requests of a release, and of the calls about one app.
 
 use async_trait::async_trait;
-use konfidence_sdk::store::{Listed, Object, Patch, Precondition, StoreError, Version};
+use konfidence_sdk::delivery::Delivery;
+use konfidence_sdk::kernel::{Domain, KindTable, Reader};
+use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::store::{Listed, Namespace, Object, Patch, Precondition, StoreError, Version};
 use konfidence_sdk::types::delivery::VectorActivation;
+use konfidence_sdk_core::policy::{Policies, StageName, Unit};
+use serde_json::Value;
 
 use super::*;
 
@@ -110,4 +115,29 @@ fn v176_a_call_about_one_app_lists_no_other() {
         shop.unfreeze(prod, &request).await.unwrap();
         shop.roll_back(staging, None, &request).await.unwrap();
     });
+}
+
+#[test]
+fn v176_a_change_for_one_app_wakes_no_other() {
+    let mut fleet = Fleet::new(&["cart", "web"], "", false);
+    fleet.policy("prod", json!({"gates": [{"name": "two", "approvals": {"required": 2}}]}));
+    fleet.wait(10);
+    macro_rules! woken {
+        ($domain:ty, $object:expr) => {{
+            let read = Reader::<<$domain as Domain>::Store>::cached(&fleet.store);
+            block_on(KindTable::<$domain>::default().affected(&read, $object.clone())).unwrap()
+        }};
+    }
+    let mut project = json!(*block_on(fleet.store.get(&Key::<Namespace>::cluster("shop"))).unwrap().unwrap());
+    assert_eq!(woken!(Policies, project), [Unit::Project("shop".into())].into());
+    assert!(woken!(Promotions, project).is_empty() && woken!(Delivery, project).is_empty());
+    let of_missing = json!({"gone": {"landscape": "prod", "stages": ["web"]}});
+    project["metadata"]["annotations"]["konfidence.cloud/guarded"] = of_missing.to_string().into();
+    assert!(woken!(Policies, project).contains(&Unit::Stage(StageName::new("shop", "prod", "web"))));
+
+    let mut stage = json!(*block_on(fleet.store.get(&Key::<Stage>::new("shop-prod-stage", "cart"))).unwrap().unwrap());
+    let wakes_policy = |stage: &Value| woken!(Policies, stage).iter().any(|unit| matches!(unit, Unit::Policy(_)));
+    assert!(!wakes_policy(&stage));
+    stage["metadata"]["annotations"] = json!({});
+    assert!(wakes_policy(&stage));
 }
