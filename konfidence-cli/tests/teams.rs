@@ -1,4 +1,4 @@
-//! The commands for one team's apps, and the manual's recipe for a CI job.
+//! A project with apps on the embedded server: the commands for one team, the manual's recipe for a CI job, and a rejected release.
 
 use real_apiserver::tools;
 
@@ -69,5 +69,25 @@ ends 3 'no such emergency stop' konfidence unfreeze --team payments"#;
 fn the_commands_take_a_team_or_an_app() {
     if tools::has(&["git"], "a project with teams") {
         run_script(&format!("{PROJECT}{TEAMS}"));
+    }
+}
+
+const REJECTED: &str = r#"
+sed -i 's/^  staging: {.*}/  staging: {soak: 0s, approvals: 2}/' konfidence.yaml
+konfidence setup --yes
+ends 0 'from konfidence.yaml no longer hold in staging' konfidence lift setup-staging
+release v2 cart
+printf '#!/bin/sh\necho closed today; exit 1\n' >~/remote/hooks/pre-receive; chmod +x ~/remote/hooks/pre-receive
+until konfidence approve cart --to staging --version v2; do ((SECONDS < 600)); sleep 1; done
+until ends 3 'the controllers cannot release: .*closed today' konfidence doctor; do ((SECONDS < 600)); sleep 1; done
+ends 0 'not active there yet' konfidence explain promotion/cart-to-staging-2
+printf '# M\374ller\n' >>konfidence.yaml
+ends 0 'closed today' konfidence status"#;
+
+/// V179
+#[test]
+fn a_release_that_the_host_rejects_looks_well_nowhere() {
+    if tools::has(&["git"], "a host that rejects commits") {
+        run_script(&format!("{PROJECT}{REJECTED}"));
     }
 }

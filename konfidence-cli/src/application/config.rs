@@ -48,7 +48,8 @@ fn tags_read_as_other_numbers(text: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the project of the `konfidence.yaml` in the working folder. A mistake elsewhere in it must not hold up a rollback.
 pub(crate) fn project_here() -> Option<String> {
-    let text = manifest::read_text(Path::new(FILE)).ok()?;
+    let with_wrong_bytes = || Some(String::from_utf8_lossy(&std::fs::read(FILE).ok()?).into_owned());
+    let text = manifest::read_text(Path::new(FILE)).ok().or_else(with_wrong_bytes)?;
     let parsed = konfidence_sdk_core::yaml::parse_leniently(&text)
         .ok()
         .and_then(|all| Some(all.first()?["project"].as_str()?.to_owned()));

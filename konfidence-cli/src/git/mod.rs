@@ -76,12 +76,12 @@ pub(crate) async fn diff(reader: &Reader, target: &DeploymentTarget, vector: &st
     project::diff(target, &versions(reader, vector).await?).map_err(Failure::Refused)
 }
 
-/// Returns what the controllers report about their disk, if that is full. It is not this machine's.
-async fn full_disk(cluster: &Cluster) -> Result<Option<String>, Failure> {
+/// Returns what only the controllers can find out: that their disk is full, or that the host rejects their commits.
+async fn outage_of_controllers(cluster: &Cluster) -> Result<Option<String>, Failure> {
     let stages = cluster.project().stages().await.map_err(|error| cluster.read_failure(error))?;
     let mut outages = stages.iter().filter_map(|(_, stage)| Ledger::of(&**stage).outage);
-    let outage = outages.find(|outage| outage.cause == Cause::DiskFull && outage.ended.is_none());
-    Ok(outage.map(|outage| format!("the controllers report that {}", outage.message)))
+    let outage = outages.find(|it| matches!(it.cause, Cause::DiskFull | Cause::CommitRejected) && it.ended.is_none());
+    Ok(outage.map(|outage| format!("the controllers cannot release: {}", outage.message)))
 }
 
 /// Returns what `doctor` finds with the controllers' own credentials: what holds, and what is missing.
@@ -90,7 +90,7 @@ pub(crate) async fn examine(cluster: &Cluster, project: &Project) -> Result<Vec<
     let allowed = GIT_ACCESS.read(&namespace.metadata).transpose().map_err(Failure::other)?.unwrap_or_default();
     let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
     let git = program();
-    let mut findings = Vec::from_iter(full_disk(cluster).await?.map(Err));
+    let mut findings = Vec::from_iter(outage_of_controllers(cluster).await?.map(Err));
     for stage in &project.stages {
         let name = &stage.name;
         let proof = match project::secret_for(&stage.target, &allowed, &project.name) {

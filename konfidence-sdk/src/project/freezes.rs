@@ -100,7 +100,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Removes the policy named `policy`, so that its gates no longer block promotions. Needs the feature `policy`.
     ///
     /// Deleting a policy is not enough, because its Stages then stay closed. This method also works for a policy that
-    /// was already deleted. The result warns of each rollout that keeps the policy's steps and checks.
+    /// was already deleted. The result warns of each rollout that keeps the policy's steps and checks, and
+    /// of a policy that comes from a `konfidence.yaml`.
     ///
     /// # Errors
     /// [`ProjectError::Policy`] if neither the policy nor a Stage that it has closed exists, and
@@ -180,7 +181,13 @@ impl Entry<'_> {
         let rollouts = self.listing(None).rollouts_under(name).await;
         let repeats = self.notice_repeats();
         let policy = self.policies().lift(&Key::new(self.project, name), &request.author.name).await?;
-        Ok(repeats.recorded_policy(policy).await.with_warnings(rollouts))
+        let recorded = repeats.recorded_policy(policy).await.with_warnings(rollouts);
+        #[cfg(feature = "git")]
+        let recorded = {
+            let earlier = repeats.replaced_policy().await;
+            recorded.with_warnings(Ok(Vec::from_iter(earlier.as_deref().and_then(lost_gates))))
+        };
+        Ok(recorded)
     }
 
     async fn other_updaters(&self, target: &PolicyTarget) -> Result<Vec<String>, ProjectError> {
@@ -238,6 +245,19 @@ fn replaced_freeze(earlier: &StagePolicy, policy: &StagePolicy, now: Timestamp) 
     let old = earlier.spec.gates.first()?.freeze.as_ref()?;
     let new = policy.spec.gates.first()?.freeze.as_ref()?;
     konfidence_sdk_core::policy::replaced_freeze(old, new, now).filter(|_| !earlier.spec.lifted)
+}
+
+/// Says what a policy takes along that was written for a `konfidence.yaml`, whose readers will still see its gates there.
+#[cfg(feature = "git")]
+fn lost_gates(policy: &StagePolicy) -> Option<String> {
+    let is_from_file = policy.metadata.labels.as_ref()?.contains_key(konfidence_sdk_git::project::internal::FROM_FILE);
+    let stage = &policy.spec.target.landscape;
+    (is_from_file && !policy.spec.lifted).then(|| {
+        format!(
+            "the gates and checks that this policy has from konfidence.yaml no longer hold in {stage}; `konfidence setup` \
+             restores them, and `konfidence override` passes a gate for one version"
+        )
+    })
 }
 
 fn only(place: Place<'_>) -> Result<PolicyTarget, ProjectError> {

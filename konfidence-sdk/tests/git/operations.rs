@@ -239,3 +239,12 @@ fn d290_a_freeze_names_the_one_that_it_replaces() {
     assert!(!block_on(shop.project().lift("freeze.prod.cart", &ben())).unwrap().changed);
     assert_eq!(freeze(anna()).unwrap(), (true, vec![]));
 }
+
+#[test]
+fn d290_an_unfreeze_in_the_wrong_place_names_the_freeze_that_holds() {
+    let shop = shop();
+    block_on(shop.project().freeze_landscape("prod", &anna())).unwrap();
+    let expected =
+        "there is no emergency stop freeze.prod.cart: prod has freeze.prod; `konfidence lift freeze.prod` ends one";
+    assert_eq!(block_on(shop.project().unfreeze(PROD, &anna())).unwrap_err().to_string(), expected);
+}

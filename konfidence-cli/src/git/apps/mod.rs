@@ -60,9 +60,10 @@ pub(crate) async fn examine(cluster: &Cluster, apps: &Apps) -> Result<Vec<Result
         plan => plan?,
     };
     plan.notes.iter().map(|note| format!("note: {note}")).for_each(crate::format::complain);
-    let mut findings = plan.findings;
+    // It comes first, because it may be the cause of other findings.
+    let mut findings = Vec::from_iter(super::outage_of_controllers(cluster).await?.map(Err));
+    findings.extend(plan.findings);
     findings.extend(lost_by_controllers(cluster, apps).await?.into_iter().map(Err));
-    findings.extend(super::full_disk(cluster).await?.map(Err));
     Ok(findings)
 }
 

@@ -9,10 +9,11 @@ use konfidence_types::policy::{Freeze, Gate, PolicyTarget, StagePolicy, StagePol
 
 use super::{Refusal, check_reason, not_found, refused};
 use crate::kernel::{Reader, Reconciler, operate};
+use crate::list;
 use crate::marks::{MARK, Marked};
 use crate::policy::snapshot::{DELETE_WHEN_LIFTED, LIFTED_BY};
 use crate::policy::{GateKind, GateState, Policies, StageName, load};
-use crate::store::{Key, ObjectStore, Patch};
+use crate::store::{Key, ObjectStore, Patch, Query};
 
 /// The name of the gate of an emergency stop.
 const EMERGENCY: &str = "emergency";
@@ -124,13 +125,24 @@ impl Reconciler<Policies> {
         } else {
             self.lift(&key, by).await
         };
-        lifted.map_err(|refusal| match refusal {
-            Refusal::Rule { .. } => refused(
-                "NotFrozen",
-                format!("there is no emergency stop {}: `konfidence get policies` shows those of stages, teams and landscapes, and a freeze in another policy ends when you edit that", name_of(target)),
-            ),
-            other @ Refusal::Store(_) => other,
-        })
+        if !matches!(lifted, Err(Refusal::Rule { .. })) {
+            return lifted;
+        }
+        let listed = self.store().list(&Query::<StagePolicy>::within(project)).await?;
+        let is_related = |other: &PolicyTarget| {
+            other.landscape == target.landscape
+                && target.stages.iter().all(|name| other.covers(&target.landscape, name))
+        };
+        let others =
+            listed.items.iter().filter(|it| is_related(&it.spec.target) && is_emergency_stop(it, self.clock().now()));
+        let others: Vec<_> = others.map(|policy| name_of(&policy.spec.target)).collect();
+        let hint = match others.first() {
+            Some(first) => {
+                format!("{} has {}; `konfidence lift {first}` ends one", target.landscape, list(&others, ", "))
+            }
+            None => "a freeze in another policy ends when you edit that".to_owned(),
+        };
+        Err(refused("NotFrozen", format!("there is no emergency stop {}: {hint}", name_of(target))))
     }
 
     /// Has the controller remove the marks of a policy, and then the policy. One that was deleted is created again for that, so

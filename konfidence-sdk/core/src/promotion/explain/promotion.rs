@@ -7,8 +7,9 @@ use konfidence_types::VectorPromotion;
 use super::{Explainer, phrases};
 use crate::kernel::{Fact, FactState, Op, Task};
 use crate::list;
-use crate::marks::Marked;
+use crate::marks::apps::IN_GIT;
 use crate::marks::rollbacks::{ROLLBACK_FROM, yields_to_rollback};
+use crate::marks::{Marked, is_active};
 use crate::promotion::decide::member::Member;
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::state::Phase;
@@ -39,7 +40,19 @@ impl Explainer<'_> {
             Fact::new("next", FactState::Active, format!("next: it {}", list(&steps, ", "))).detail("steps", steps)
         });
         let summary = self.summary(&viewed, &waits).until(until).detail("supersededBy", superseded_by);
-        summary.with(waits).with(self.place(&name)).with(supersedes).with(next)
+        summary.with(waits).with(self.place(&name)).with(supersedes).with(next).with(self.release(&viewed))
+    }
+
+    /// Through git, the commit and its deployment only begin when the promotion has succeeded.
+    fn release(&self, viewed: &Member) -> Option<Fact> {
+        let (spec, project) = (&viewed.stored.spec, self.facts.snapshot.key.namespace());
+        let stage = self.facts.snapshot.target_stage(&spec.target).ok()?;
+        let is_under_way = stage.has(&IN_GIT) && stage.spec.vector == spec.vector && !is_active(stage);
+        let text = format!(
+            "its vector is not active there yet: `konfidence explain stage/{} -n {project}` says what that waits for",
+            spec.target
+        );
+        (viewed.phase == Phase::Succeeded && is_under_way).then(|| Fact::new("release", FactState::Note, text))
     }
 
     /// Describes the stored state of a promotion.
