@@ -128,13 +128,13 @@ impl Reconciler<Policies> {
         if !matches!(lifted, Err(Refusal::Rule { .. })) {
             return lifted;
         }
-        let listed = self.store().list(&Query::<StagePolicy>::within(project)).await?;
+        let policies = self.store().list(&Query::<StagePolicy>::within(project)).await?;
         let is_related = |other: &PolicyTarget| {
             other.landscape == target.landscape
                 && target.stages.iter().all(|name| other.covers(&target.landscape, name))
         };
         let others =
-            listed.items.iter().filter(|it| is_related(&it.spec.target) && is_emergency_stop(it, self.clock().now()));
+            policies.items.iter().filter(|it| is_related(&it.spec.target) && is_emergency_stop(it, self.clock().now()));
         let others: Vec<_> = others.map(|policy| name_of(&policy.spec.target)).collect();
         let hint = match others.first() {
             Some(first) => {
