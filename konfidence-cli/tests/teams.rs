@@ -72,7 +72,7 @@ fn the_commands_take_a_team_or_an_app() {
     }
 }
 
-const REJECTED: &str = r#"
+const REJECTED: &str = r"
 sed -i 's/^  staging: {.*}/  staging: {soak: 0s, approvals: 2}/' konfidence.yaml
 konfidence setup --yes
 ends 0 'from konfidence.yaml no longer hold in staging' konfidence lift setup-staging
@@ -82,7 +82,7 @@ until konfidence approve cart --to staging --version v2; do ((SECONDS < 600)); s
 until ends 3 'the controllers cannot release: .*closed today' konfidence doctor; do ((SECONDS < 600)); sleep 1; done
 ends 0 'not active there yet' konfidence explain promotion/cart-to-staging-2
 printf '# M\374ller\n' >>konfidence.yaml
-ends 0 'closed today' konfidence status"#;
+ends 0 'closed today' konfidence status";
 
 /// V179
 #[test]
