@@ -77,6 +77,8 @@ git: {url: "$host/team/$name.git"}
 stages: {dev: {cluster: all}, staging: {cluster: all, approval: false, soak: 0s}, prod: {cluster: all, soak: 0s}}
 apps: [{fields: [{file: "{stage}/{app}.yaml", path: image.tag}], argocd: "default/{app}-{stage}"}]
 END
+    # The old build has no default wait, and would make a gate of this key.
+    if [ "$build" = old ]; then sed -i 's/, soak: 0s//g' konfidence.yaml; fi
     git add --all; git commit -qm apps
     for stage in dev staging; do sed -i 's/tag: v1/tag: v2/' "$stage"/*; git commit -qam "$stage"; done
     git push -q 2>/dev/null
