@@ -92,7 +92,8 @@ sleep 2
 as gina freeze landscape/prod -m audit -n "$project"
 await '^pending$' gates
 refuses 405 api POST "repos/team/$project/pulls/$number/merge" '{"Do": "squash"}'
-roll_back | tee /dev/stderr | grep 'no second rollback was created.*--version web=v1'
+told=$(roll_back | tee /dev/stderr) || [ $? = 3 ]
+grep 'no second rollback was created.*--version web=v1' <<<"$told"
 in_prod v3
 as gina "${command[@]}"
 await '^success$' gates
