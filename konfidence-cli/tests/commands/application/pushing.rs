@@ -80,6 +80,7 @@ fn no_secret_reaches_the_registry_beside_its_remedy() {
         stringData: {a: 'ENC[AES256_GCM,data:x]', b: hunter2}}";
     let Some(work) = Work::with(&[("app/a.yaml", secret)]).map(Work::serving) else { return };
     work.sh(&format!("init --sops-secret keys; {SET_UP}")).ok();
+    work.sh("kubectl -n shop-dev create secret generic keys --from-literal=age.agekey=a").ok();
     assert_refused(&work.sh("konfidence push --dry-run"), &["the key b of Secret db-", "plainSecrets"]);
     let waived = work.sh("echo 'plainSecrets: [db]' >>konfidence.yaml; konfidence push --dry-run");
     assert!(!waived.stderr.contains("plainSecrets"), "{}", waived.stderr);
