@@ -132,8 +132,8 @@ spec:
   - expression: '[''adoptable-by'', ''keep''].exists(label, ''konfidence.cloud/'' +
       label in variables.before)'
     name: wasKept
-  - expression: variables.wasOurs && variables.wasKept && ['managed-by', 'type', 'landscape',
-      'project', 'parent'].all(label, !('konfidence.cloud/' + label in variables.after))
+  - expression: variables.wasOurs && ['managed-by', 'type', 'landscape', 'project',
+      'parent'].all(label, !('konfidence.cloud/' + label in variables.after))
     name: isReleased
   validations:
   - expression: variables.onlyListsPolicies || !(variables.name in ['default', variables.ownNamespace])

@@ -63,12 +63,13 @@ policies:
         variables.isOurs
         && ['managed-by', 'landscape', 'parent'].all(label, !('konfidence.cloud/' + label in variables.before))
         && variables.before[?'konfidence.cloud/adoptable-by'].orValue('') == variables.after['konfidence.cloud/parent']
-    # Such a namespace outlasts its Landscape, and only loses the labels of one (D21).
+    # Such a namespace outlasts its Landscape (D21).
     - name: wasKept
       expression: "['adoptable-by', 'keep'].exists(label, 'konfidence.cloud/' + label in variables.before)"
+    # So does one that may hold data (R63). Both only lose the labels of a landscape.
     - name: isReleased
       expression: >-
-        variables.wasOurs && variables.wasKept
+        variables.wasOurs
         && ['managed-by', 'type', 'landscape', 'project', 'parent'].all(label, !('konfidence.cloud/' + label in variables.after))
     rules:
     - expression: >-

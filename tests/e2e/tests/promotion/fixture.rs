@@ -66,7 +66,10 @@ fn on(kind: Kind, case: Case) {
         let ended = AssertUnwindSafe(async {
             fixture.set_up().await;
             tokio::time::timeout(CASE_TIMEOUT, case(&fixture)).await.expect("the case ends");
-            assert_eq!(fixture.lacking(&fixture.wire), Vec::<String>::new(), "the controllers lack these rights");
+            // The deletion of a Landscape tries that list, which the chart grants only on request (R63).
+            let mut lacking = fixture.lacking(&fixture.wire);
+            lacking.retain(|request| request != "list /secrets");
+            assert_eq!(lacking, Vec::<String>::new(), "the controllers lack these rights");
             assert_eq!(fixture.lacking(&fixture.user_wire), Vec::<String>::new(), "the user lacks these rights");
         });
         let ended = ended.catch_unwind().await;

@@ -183,4 +183,11 @@ async fn r62_the_controllers_reach_only_managed_namespaces(fixture: &Fixture) {
     patch(&upstream, label("parent", json!("another"))).await.unwrap();
     refused("add it twice", change, patch(&upstream, label("parent", json!("ovens"))).await);
     delete(&upstream).await.unwrap();
+
+    // R63: a namespace that may hold data stays when its Landscape is deleted, and is then out of reach.
+    namespaces.create(&PostParams::default(), &made(&new, &proof)).await.unwrap();
+    let none = proof.as_object().unwrap().keys().map(|name| (name.clone(), Value::Null));
+    patch(&new, json!({"labels": Value::from_iter(none)})).await.unwrap();
+    refused("take it back", change, patch(&new, json!({"labels": proof})).await);
+    refused("delete it", "may delete only", delete(&new).await);
 }
