@@ -16,6 +16,8 @@ gates() { api GET "repos/team/$project/commits/$head/status" | jq -r .state; }
 active() { kubectl -n "$project-prod-stage" get stage web -o 'jsonpath={.status.active.vector}'; }
 runs() { await "^$1\$" answer prod; await "=$1\$" active; }
 roll_back() { as anna rollback web --to prod -m "checkout is slow" -n "$project"; }
+# Asks for a rollback that a closed gate must hold, and sets `told` to the command's output.
+held_rollback() { local code=0; told=$(roll_back | tee /dev/stderr) || code=$?; ((code == 3)); }
 
 images v1 v2 v3
 repository "$project"
@@ -71,7 +73,7 @@ api POST "repos/team/$project/branch_protections" '{"rule_name": "main", "enable
     "status_check_contexts": ["konfidence/gates"], "block_admin_merge_override": true}' >/dev/null
 as gina freeze landscape/prod -m stocktaking -n "$project"
 await stocktaking status
-told=$(roll_back | tee /dev/stderr) || [ $? = 3 ]
+held_rollback
 grep 'back to vector.*v2' <<<"$told"
 grep 'nothing has been rolled back yet' <<<"$told"
 read -ra command < <(grep -oP 'a gatekeeper can let it pass with .konfidence \K[^`]*' <<<"$told")
@@ -92,7 +94,7 @@ sleep 2
 as gina freeze landscape/prod -m audit -n "$project"
 await '^pending$' gates
 refuses 405 api POST "repos/team/$project/pulls/$number/merge" '{"Do": "squash"}'
-told=$(roll_back | tee /dev/stderr) || [ $? = 3 ]
+held_rollback
 grep 'no second rollback was created.*--version web=v1' <<<"$told"
 in_prod v3
 as gina "${command[@]}"

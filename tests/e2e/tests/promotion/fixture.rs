@@ -66,9 +66,8 @@ fn on(kind: Kind, case: Case) {
         let ended = AssertUnwindSafe(async {
             fixture.set_up().await;
             tokio::time::timeout(CASE_TIMEOUT, case(&fixture)).await.expect("the case ends");
-            // The deletion of a Landscape tries that list, which the chart grants only on request (R63).
             let mut lacking = fixture.lacking(&fixture.wire);
-            lacking.retain(|request| request != "list /secrets");
+            lacking.retain(|request| Some(request.as_str()) != fixture.expected_refusal.get());
             assert_eq!(lacking, Vec::<String>::new(), "the controllers lack these rights");
             assert_eq!(fixture.lacking(&fixture.user_wire), Vec::<String>::new(), "the user lacks these rights");
         });
@@ -91,6 +90,8 @@ pub(crate) struct Fixture {
     pub(crate) user: KubeStore,
     /// Namespace of the project.
     pub(crate) project: String,
+    /// A right that the controllers lack on purpose, and that this case makes them ask for.
+    pub(crate) expected_refusal: Cell<Option<&'static str>>,
     managed: RefCell<String>,
     controllers: RefCell<Vec<Controllers>>,
     namespaces: RefCell<Vec<String>>,
@@ -107,6 +108,7 @@ impl Fixture {
             user: KubeStore::direct(user_wire.client(&server.approver)),
             user_wire,
             project: format!("e2e-{:x}", SystemClock.now().as_nanosecond()),
+            expected_refusal: Cell::default(),
             managed: RefCell::default(),
             controllers: RefCell::default(),
             namespaces: RefCell::default(),

@@ -32,6 +32,7 @@ async fn r60_a_forged_status_leads_to_no_namespace_of_others(fixture: &Fixture) 
     .await;
 
     fixture.change_status::<Landscape>("eu", json!({"namespace": foreign, "projectName": "payroll"})).await;
+    fixture.expected_refusal.set(Some("list /secrets"));
     fixture.delete::<Landscape>(&fixture.project, "eu").await;
     until("it is gone", async || fixture.find::<Landscape>(&fixture.project, "eu").await.is_none()).await;
     let after: Arc<Namespace> = fixture.get("", &foreign).await;
