@@ -77,7 +77,7 @@ spec:
             app.kubernetes.io/component: controllers
       containers:
       - name: controllers
-        image: "registry.example/konfidence:0.1.10"
+        image: "registry.example/konfidence:0.1.11"
         imagePullPolicy: IfNotPresent
         args:
         - --leader-elect=true

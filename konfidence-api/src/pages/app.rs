@@ -8,7 +8,7 @@ use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::types::delivery::ActiveVector;
 use konfidence_sdk_application::services::Origins;
 use konfidence_sdk_git::project::internal::LandscapeStage;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::apps::{self, Decisions};
 use super::parts::{BLOCKED, card, nothing, title};
@@ -49,7 +49,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     Ok(Page { name: call.name.clone(), ..Page::list("Versions", main) }.with(dialog))
 }
 
-fn stage_card(call: &Call, table: &VersionTable, column: usize, stage: &LandscapeStage, buttons: &[Markup]) -> Markup {
+fn stage_card(call: &Call, table: &VersionTable, column: usize, stage: &LandscapeStage, buttons: &[Html]) -> Html {
     let decisions: Decisions<'_> = table.decisions.iter().map(|review| (&*review.promotion, review)).collect();
     let active = stage.stage.active();
     let body = html! {
@@ -65,7 +65,7 @@ fn stage_card(call: &Call, table: &VersionTable, column: usize, stage: &Landscap
     card(&stage.landscape, if is_read_only(&stage.stage) { "read-only" } else { "" }, &body)
 }
 
-fn waits(table: &VersionTable, may_see_candidates: bool) -> Markup {
+fn waits(table: &VersionTable, may_see_candidates: bool) -> Html {
     let mut items = Vec::new();
     for review in &table.decisions {
         items.push(BLOCKED.item(&html! {
@@ -95,7 +95,7 @@ fn waits(table: &VersionTable, may_see_candidates: bool) -> Markup {
 }
 
 /// Lists the newest releases of all stages together.
-async fn releases(call: &Call, stages: &[String]) -> Answer<Markup> {
+async fn releases(call: &Call, stages: &[String]) -> Answer<Html> {
     let mut items = Vec::new();
     // Times have whole seconds. Within one second, the later stage has the newer release.
     for stage in stages.iter().rev() {

@@ -9,7 +9,7 @@ use konfidence_sdk::project::versions::internal::{is_read_only, version_in};
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{Stage, VectorPromotion};
 use konfidence_sdk_git::project::internal::{LandscapeStage, flow_of};
-use maud::Markup;
+use maud::Html;
 
 use super::dialog::Dialog;
 use super::parts::{Opener, here};
@@ -20,13 +20,13 @@ use crate::problem::Answer;
 use crate::read::{self, Area, Call, Flow};
 
 /// Returns the button that opens `dialog` for `action`. `about` has the parameters `of`, `in` and `for`.
-async fn button(call: &Call, label: &str, dialog: &str, about: [&str; 3], action: Action) -> Answer<Markup> {
+async fn button(call: &Call, label: &str, dialog: &str, about: [&str; 3], action: Action) -> Answer<Html> {
     let href = here(call, &[("dialog", dialog), ("of", about[0]), ("in", about[1]), ("for", about[2])]);
     Ok(Opener { label, href, style: "", picture: None }.show(&Box::pin(action.can(call)).await?))
 }
 
 /// Returns the buttons for what can be done in `stage` now.
-pub(super) async fn buttons(call: &Call, stage: &LandscapeStage) -> Answer<Vec<Markup>> {
+pub(super) async fn buttons(call: &Call, stage: &LandscapeStage) -> Answer<Vec<Html>> {
     if is_read_only(&stage.stage) {
         return Ok(Vec::new());
     }
@@ -67,7 +67,7 @@ pub(super) async fn overrides(
     stage: &Stage,
     gates: Option<&StageGates>,
     column: &str,
-) -> Answer<Vec<Markup>> {
+) -> Answer<Vec<Html>> {
     let mut buttons = Vec::new();
     if gates.is_some_and(|gates| !gates.promotions.is_empty() || !gates.uncommitted.is_empty())
         && let Some(held) = call.cached_project().held(Place { landscape: &call.part, name: &call.name }).await?.first()

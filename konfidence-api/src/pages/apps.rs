@@ -9,7 +9,7 @@ use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, VectorPromotion, VectorTemplate};
 use konfidence_sdk_core::release::versions::{abbreviated, tag};
 use konfidence_sdk_git::project::internal::LandscapeStage;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::dialog::Dialog;
 use super::links::end_link;
@@ -127,7 +127,7 @@ pub(super) async fn dialog(call: &Call) -> Answer<Option<Dialog>> {
     Ok(Some(Dialog::gone(&format!("the promotion {of}"))))
 }
 
-fn review_all(call: &Call, table: &VersionTable) -> Markup {
+fn review_all(call: &Call, table: &VersionTable) -> Html {
     html! { @if let Some((stage, number)) = versions::waiting_stages(table).last() {
         a.button.primary href=(here(call, &[("dialog", "approve"), ("in", stage)])) data-opens {
             "Review " (plural(*number, "release")) " for " (stage) "…"
@@ -135,7 +135,7 @@ fn review_all(call: &Call, table: &VersionTable) -> Markup {
     } }
 }
 
-pub(super) fn frozen() -> Markup {
+pub(super) fn frozen() -> Html {
     PAUSED.badge("Frozen")
 }
 
@@ -150,11 +150,11 @@ pub(super) fn look(state: State) -> Look {
     }
 }
 
-fn badge(state: State) -> Markup {
+fn badge(state: State) -> Html {
     look(state).badge(capital(&state.to_string()).trim_end_matches('.'))
 }
 
-pub(super) fn cell(call: &Call, page: Option<&str>, shown: &Cell, decisions: &Decisions<'_>) -> Markup {
+pub(super) fn cell(call: &Call, page: Option<&str>, shown: &Cell, decisions: &Decisions<'_>) -> Html {
     html! { div.row.wrap {
         @let version = html! { code title=(shown.version) { b { (abbreviated(tag(&shown.version))) } } };
         @if let Some(page) = page { a href=(page) { (version) } } @else { (version) }
@@ -164,7 +164,7 @@ pub(super) fn cell(call: &Call, page: Option<&str>, shown: &Cell, decisions: &De
     } }
 }
 
-fn next(call: &Call, next: &Next, decisions: &Decisions<'_>) -> Markup {
+fn next(call: &Call, next: &Next, decisions: &Decisions<'_>) -> Html {
     let version = abbreviated(&next.version);
     html! {
         @match next.state {
@@ -182,7 +182,7 @@ fn next(call: &Call, next: &Next, decisions: &Decisions<'_>) -> Markup {
     }
 }
 
-fn reasons(notes: &[Note]) -> Markup {
+fn reasons(notes: &[Note]) -> Html {
     let aside =
         if notes.len() > MAX_NOTES { format!("the first {MAX_NOTES} of {}", notes.len()) } else { String::new() };
     let items = html! { ol.items { @for note in notes.iter().take(MAX_NOTES) {

@@ -3,12 +3,12 @@
 use std::fmt::Write;
 
 use konfidence_sdk::kernel::Fact;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::facts::plain;
 use super::icons::icon;
-use super::parts::{BLOCKED, DIALOG, FAILED, Look, here};
+use super::parts::{BLOCKED, DIALOG, FAILED, Look, here, is_blank};
 use super::text::sentence;
 use crate::act::{Action, Can, Rehearsed};
 use crate::problem::Answer;
@@ -17,16 +17,16 @@ use crate::read::Call;
 pub(super) struct Dialog {
     title: String,
     lead: String,
-    body: Markup,
+    body: Html,
     /// What the dry run of its action has found.
     effects: Vec<Fact>,
-    remarks: Vec<(Look, Markup)>,
-    fields: Markup,
+    remarks: Vec<(Look, Html)>,
+    fields: Html,
     /// Whether the effects follow the fields as the user edits them.
     is_previewing: bool,
     submit: Option<Submit>,
     /// A button that leads to the opposite decision.
-    alternative: Markup,
+    alternative: Html,
     can: Can,
 }
 
@@ -69,22 +69,22 @@ impl Dialog {
         Self { can: Can::not(because), ..Self::new("Nothing to decide", "") }
     }
 
-    pub(super) fn body(self, body: Markup) -> Self {
+    pub(super) fn body(self, body: Html) -> Self {
         Self { body, ..self }
     }
 
-    pub(super) fn alternative(self, alternative: Markup) -> Self {
+    pub(super) fn alternative(self, alternative: Html) -> Self {
         Self { alternative, ..self }
     }
 
     /// Adds sentences that hold in every state, after the effects.
-    pub(super) fn noting(mut self, remarks: impl IntoIterator<Item = (Look, Markup)>) -> Self {
+    pub(super) fn noting(mut self, remarks: impl IntoIterator<Item = (Look, Html)>) -> Self {
         self.remarks.extend(remarks);
         self
     }
 
     /// Adds the inputs, below the effects.
-    pub(super) fn asking(self, fields: Markup) -> Self {
+    pub(super) fn asking(self, fields: Html) -> Self {
         Self { fields, ..self }
     }
 
@@ -115,7 +115,7 @@ impl Dialog {
         self
     }
 
-    pub(super) fn show(&self, call: &Call) -> Markup {
+    pub(super) fn show(&self, call: &Call) -> Html {
         let (back, submit) = (here(call, &[]), self.submit.as_ref());
         let subject = DIALOG.map(|name| call.parameter(name));
         let because = self.can.because.as_ref();
@@ -141,7 +141,7 @@ impl Dialog {
                     data-fixed=[submit.map(|it| ascii(&it.fixed))] data-previews[self.is_previewing]
                     data-then=[submit.and_then(|it| it.then.as_ref())] {
                     (self.body)
-                    @if !items.0.is_empty() { (happens(&items)) }
+                    @if !is_blank(&items) { (happens(&items)) }
                     (self.fields)
                 }
                 div.outdated.connection data-own {}
@@ -176,21 +176,21 @@ fn ascii(value: &Value) -> String {
     })
 }
 
-fn happens(items: &Markup) -> Markup {
+fn happens(items: &Html) -> Html {
     html! { section data-key="effects" { h3 { "What happens" } ul.effects { (items) } } }
 }
 
 /// Lists the consequences of an action that are the same in every state.
-pub(super) fn effects(effects: impl IntoIterator<Item = (Look, Markup)>) -> Markup {
+pub(super) fn effects(effects: impl IntoIterator<Item = (Look, Html)>) -> Html {
     happens(&html! { @for (look, effect) in effects { (look.item(&effect)) } })
 }
 
 /// Lists the effects of a dry run.
-pub(super) fn outlook(effects: &[Fact]) -> Markup {
+pub(super) fn outlook(effects: &[Fact]) -> Html {
     html! { @if !effects.is_empty() { ul.effects { @for fact in effects { (effect(fact)) } } } }
 }
 
-fn effect(fact: &Fact) -> Markup {
+fn effect(fact: &Fact) -> Html {
     let id = fact.details.get("id").and_then(Value::as_str).unwrap_or_default();
     html! { li.item data-effect={ (fact.topic) " " (id) } {
         (Look::of(fact.state).shape())
@@ -203,7 +203,7 @@ fn effect(fact: &Fact) -> Markup {
 }
 
 /// Offers this dialog for other values of the parameter `in`. Each option is a value and its label.
-pub(super) fn choices(call: &Call, options: &[(&str, String)], chosen: &str) -> Markup {
+pub(super) fn choices(call: &Call, options: &[(&str, String)], chosen: &str) -> Html {
     let with =
         |value: &str| here(call, &DIALOG.map(|name| (name, if name == "in" { value } else { call.parameter(name) })));
     html! { nav.choices aria-label="Choices" { @for (value, label) in options {
@@ -212,7 +212,7 @@ pub(super) fn choices(call: &Call, options: &[(&str, String)], chosen: &str) -> 
 }
 
 /// Asks for a comment or a reason, under the name that the request has for it.
-pub(super) fn note(name: &str, label: &str, is_required: bool) -> Markup {
+pub(super) fn note(name: &str, label: &str, is_required: bool) -> Html {
     html! { div data-key="note" {
         label for="note" { (label) @if !is_required { " " span.dim { "optional" } } }
         textarea #note name=(name) maxlength="1024" required[is_required] autofocus {}

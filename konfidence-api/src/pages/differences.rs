@@ -11,7 +11,7 @@ use konfidence_sdk_application::impact::Direction;
 use konfidence_sdk_core::registry::vector::{ConfigDifference, Difference};
 use konfidence_sdk_git::project::internal::Concerns;
 use konfidence_sdk_git::project::internal::LandscapeStage;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::findings::{self, Consent};
 use super::parts::table;
@@ -91,7 +91,7 @@ impl<'a> Differences<'a> {
     }
 
     /// Shows the difference in a line.
-    pub(super) fn tags(&self, from: &str, to: &str) -> Markup {
+    pub(super) fn tags(&self, from: &str, to: &str) -> Html {
         html! { div.row.wrap.changes { @match self.between(from, to) {
             Err(why) => span.dim.small { (sentence(&why)) },
             Ok(difference) => {
@@ -110,7 +110,7 @@ impl<'a> Differences<'a> {
     }
 
     /// Shows what `to` would change in `stage`, and its impact, if that has a pushed application (D14, D107).
-    pub(super) fn of_application(&self, stage: &Stage, to: &str, consent: &Consent) -> Markup {
+    pub(super) fn of_application(&self, stage: &Stage, to: &str, consent: &Consent) -> Html {
         let in_place =
             stage.status.as_ref().filter(|it| self.is_allowed && condition(&it.conditions, IN_PLACE).is_some());
         let Some(status) = in_place.filter(|_| !is_through_git(stage)) else {
@@ -132,7 +132,7 @@ impl<'a> Differences<'a> {
     }
 
     /// Shows the whole difference, for a dialog.
-    pub(super) fn section(&self, from: &str, to: &str) -> Markup {
+    pub(super) fn section(&self, from: &str, to: &str) -> Html {
         html! { section data-key="changes" { @match self.between(from, to) {
             Err(why) => { h3 { "Changes" } p.dim { (sentence(&why)) } },
             Ok(difference) => {
@@ -148,19 +148,19 @@ impl<'a> Differences<'a> {
 }
 
 /// Shows in a line what a candidate of any project changes, or nothing while that is not known.
-pub(super) async fn of_candidate(call: &Call, flow: &Flow, to: &str) -> Answer<Markup> {
+pub(super) async fn of_candidate(call: &Call, flow: &Flow, to: &str) -> Answer<Html> {
     let call = &Call { project: flow.project().into(), ..call.clone() };
     let differences = Differences::of(call).await?;
     let from = flow.summary.target_vector.as_deref().unwrap_or_default();
     Ok(html! { @if differences.between(from, to).is_ok() { (differences.tags(from, to)) } })
 }
 
-fn not_examined() -> Markup {
+fn not_examined() -> Html {
     html! { section data-key="impact" { h3 { "Impact" } p.dim { "Not examined: no manifests were compared." } } }
 }
 
 /// Shows the lines of a difference between manifests, or why there are none.
-pub(super) fn manifests(lines: Option<Result<Arc<Vec<String>>, String>>) -> Markup {
+pub(super) fn manifests(lines: Option<Result<Arc<Vec<String>>, String>>) -> Html {
     html! { section data-key="manifests" {
         h3 { "Changes in the manifests" }
         @match lines {
@@ -186,7 +186,7 @@ pub(super) fn short(component: &str) -> &str {
     component.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or(component)
 }
 
-pub(super) fn change_table<'a>(changes: impl Iterator<Item = Change<'a>>) -> Markup {
+pub(super) fn change_table<'a>(changes: impl Iterator<Item = Change<'a>>) -> Html {
     let rows = html! { @for (name, from, to) in changes {
         tr {
             td { b title=(name) { (short(name)) } }

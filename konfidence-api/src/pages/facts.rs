@@ -2,9 +2,9 @@
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::kernel::{Fact, FactState, Remedy};
-use maud::{Markup, html};
+use maud::{Html, html};
 
-use super::parts::{Look, NEXT, card};
+use super::parts::{Look, NEXT, card, is_blank};
 use super::text::{countdown, sentence};
 use crate::read::encode;
 
@@ -35,7 +35,7 @@ pub(super) fn plain(fact: &Fact) -> &str {
 }
 
 /// Shows a fact with the time that is left and the remedy.
-pub(super) fn statement(fact: &Fact, now: Timestamp) -> Markup {
+pub(super) fn statement(fact: &Fact, now: Timestamp) -> Html {
     html! {
         (sentence(plain(fact)))
         @if let Some(until) = fact.until.filter(|until| *until > now) {
@@ -47,7 +47,7 @@ pub(super) fn statement(fact: &Fact, now: Timestamp) -> Markup {
 }
 
 /// Shows the button that opens the dialog of a remedy. If the user lacks the right, the dialog says so.
-fn button(remedy: &Remedy) -> Markup {
+fn button(remedy: &Remedy) -> Html {
     let page = |namespace: &str, kind: &str, name: &str| format!("/p/{}/{kind}/{}", encode(namespace), encode(name));
     let of_run = |run: &str| format!("/upgrade/runs/{}", encode(run));
     let (label, page, dialog, of) = match remedy {
@@ -73,16 +73,16 @@ fn button(remedy: &Remedy) -> Markup {
 }
 
 /// Shows what an object waits for and what happens next; nothing if no fact says either.
-pub(super) fn waits(name: &str, facts: &[&Fact], now: Timestamp) -> Markup {
+pub(super) fn waits(name: &str, facts: &[&Fact], now: Timestamp) -> Html {
     let is_idle = |fact: &&&Fact| fact.topic == "next" && fact.state == FactState::Done;
     let items = html! { @for fact in facts.iter().filter(|fact| !is_idle(fact)) {
         (if fact.topic == "next" { NEXT } else { Look::of(fact.state) }.item(&statement(fact, now)))
     } };
-    if items.0.is_empty() { items } else { card(name, "", &html! { ul.body.effects { (items) } }) }
+    if is_blank(&items) { items } else { card(name, "", &html! { ul.body.effects { (items) } }) }
 }
 
 /// Shows the first of `facts` as the headline of the page, and the others below it.
-pub(super) fn callout(facts: &[&Fact], now: Timestamp) -> Markup {
+pub(super) fn callout(facts: &[&Fact], now: Timestamp) -> Html {
     html! { @if let Some((first, others)) = facts.split_first() {
         (Look::of(first.state).callout(&html! {
             div.lead { (statement(first, now)) }

@@ -1,7 +1,7 @@
 //! The impact of a vector in a dialog, and its acceptance with an approval (D107, D189).
 
 use konfidence_sdk_application::impact::{Finding, Impact};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text::capital;
 
@@ -15,7 +15,7 @@ pub(super) enum Consent {
 }
 
 /// Shows the findings of `vector`, the most serious first.
-pub(super) fn section(impact: &Impact, summary: &[String], vector: &str, consent: &Consent) -> Markup {
+pub(super) fn section(impact: &Impact, summary: &[String], vector: &str, consent: &Consent) -> Html {
     html! { section data-key="impact" {
         h3 { "Impact" }
         @if impact.findings.is_empty() { p.dim { "Nothing was found." } }
@@ -29,7 +29,7 @@ pub(super) fn section(impact: &Impact, summary: &[String], vector: &str, consent
     } }
 }
 
-fn item(finding: &Finding) -> Markup {
+fn item(finding: &Finding) -> Html {
     html! { div {
         p {
             @if finding.is_waived { span.badge.note { "waived" } }
@@ -45,7 +45,7 @@ fn item(finding: &Finding) -> Markup {
     } }
 }
 
-fn acceptance(hash: Option<String>, consent: &Consent) -> Markup {
+fn acceptance(hash: Option<String>, consent: &Consent) -> Html {
     const SEPARATE: &str = "Approving alone does not accept these findings.";
     html! { @match (consent, hash) {
         (Consent::NotAsked, _) => {},
@@ -61,7 +61,7 @@ fn acceptance(hash: Option<String>, consent: &Consent) -> Markup {
 }
 
 /// Shows what stands between backticks as code.
-fn with_code(text: &str) -> Markup {
+fn with_code(text: &str) -> Html {
     html! { @for (place, part) in text.split('`').enumerate() {
         @if place % 2 == 1 { code { (part) } } @else { (part) }
     } }

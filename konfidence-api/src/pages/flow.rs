@@ -9,14 +9,14 @@ use konfidence_sdk::{ResourceExt, Timestamp};
 use konfidence_sdk_core::promotion::{
     FlowState, Overrule, Phase, awaits_clearance, conditions_of, needs_approval, requires_approval,
 };
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::differences::Differences;
 use super::facts::{about, statement};
 use super::flow_parts::{end_state, failed_stage, marks, state, target_gates};
 use super::links::{end_link, end_name, vector_link};
 use super::parts::{
-    ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, nothing, person, table, title,
+    ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, is_blank, nothing, person, table, title,
 };
 use super::text::{Marks, at, plural, quoted, sentence, since};
 use super::{Page, flow_dialogs, origins, policies, rollout};
@@ -35,8 +35,8 @@ struct Live<'a> {
     promotion: &'a Arc<VectorPromotion>,
     approve: Option<Can>,
     reject: Option<Can>,
-    changes: Markup,
-    gates: Markup,
+    changes: Html,
+    gates: Html,
 }
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
@@ -115,7 +115,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 }
 
 /// Says what the flow waits for and what happens next.
-fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
+fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Html {
     let ([source, target], waiting) = (flow.ends(), flow.summary.waiting);
     let headline = match flow.summary.state {
         FlowState::Waiting if waiting == 1 => "1 promotion waits for approval.".to_owned(),
@@ -160,7 +160,7 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
     })
 }
 
-fn candidate(call: &Call, flow: &Flow, live: &Live<'_>, explanation: &Fact, marks: &Marks) -> Markup {
+fn candidate(call: &Call, flow: &Flow, live: &Live<'_>, explanation: &Fact, marks: &Marks) -> Html {
     let (promotion, name, now) = (live.promotion, live.promotion.name_any(), call.now());
     let (look, word) = match Phase::of_promotion(promotion) {
         _ if live.approve.is_some() => (BLOCKED, "waits for"),
@@ -171,7 +171,7 @@ fn candidate(call: &Call, flow: &Flow, live: &Live<'_>, explanation: &Fact, mark
     let facts = explanation.about("promotion").filter(|fact| fact.object.as_ref().is_some_and(|it| it.name == name));
     let waits = facts
         .flat_map(|fact| fact.about("wait"))
-        .filter(|wait| wait.reason != "Approval" && (wait.reason != "Policy" || live.gates.0.is_empty()));
+        .filter(|wait| wait.reason != "Approval" && (wait.reason != "Policy" || is_blank(&live.gates)));
     let is_first = flow.waiting().next().is_some_and(|first| Arc::ptr_eq(first, promotion));
     let approver = promotion.status.as_ref().and_then(|status| status.approval.as_ref());
     html! { li.item data-key=(name) aria-current=[is_first.then_some("true")] {
@@ -219,7 +219,7 @@ fn ended_promotions(
     history: &[(&Arc<VectorPromotion>, Option<Can>)],
     shows_authors: bool,
     marks: &Marks,
-) -> Markup {
+) -> Html {
     if history.is_empty() {
         return nothing("No promotion has ended yet.");
     }
@@ -268,7 +268,7 @@ fn result(promotion: &VectorPromotion) -> (Look, String) {
     }
 }
 
-fn end(call: &Call, flow: &Flow, role: &str, end: &SourceRef, marks: &Marks) -> Markup {
+fn end(call: &Call, flow: &Flow, role: &str, end: &SourceRef, marks: &Marks) -> Html {
     let (vector, look, text) = end_state(flow, end, call.now());
     html! { section.card {
         header {

@@ -7,7 +7,7 @@ use konfidence_sdk::types::{SourceRef, VectorPromotion, condition, condition_typ
 use konfidence_sdk::{ResourceExt, json};
 use konfidence_sdk_core::policy::has_gone_back;
 use konfidence_sdk_core::promotion::{Phase, conditions_of, is_version};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::dialog::{Dialog, note};
 use super::differences::Differences;
@@ -51,7 +51,7 @@ fn target(promotion: &VectorPromotion) -> SourceRef {
 }
 
 /// Shows the whole vector, what it replaces, and the difference. An app has only the difference.
-async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef, consent: &Consent) -> Answer<Markup> {
+async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef, consent: &Consent) -> Answer<Html> {
     let differences = Differences::of(call).await?;
     let (source, replaced) = (&flow.config.spec.source, flow.stage(target).map_or("", |stage| &stage.spec.vector));
     if flow.app().is_some() {
@@ -205,7 +205,7 @@ async fn promote(call: &Call, flow: &Flow, text: &str) -> Answer<Dialog> {
 }
 
 /// Asks the user to confirm a vector that its registry has not shown. The form cannot be sent without that.
-fn unconfirmed(call: &Call, vector: &str) -> Markup {
+fn unconfirmed(call: &Call, vector: &str) -> Html {
     html! { @if let Some(why) = call.service.registries.doubt(call, vector) {
         div data-key="doubt" { (BLOCKED.callout(&html! {
             div.lead { "This vector may not exist." }

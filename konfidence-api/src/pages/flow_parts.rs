@@ -5,7 +5,7 @@ use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig};
 use konfidence_sdk_core::promotion::FlowState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::links::{end_link, end_name};
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED, WAITING, card, link, nothing, table};
@@ -64,7 +64,7 @@ pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
 }
 
 /// Returns the vector and the state of the source or the target of a flow.
-pub(super) fn end_state<'a>(flow: &'a Flow, end: &SourceRef, now: Timestamp) -> (&'a str, Look, Markup) {
+pub(super) fn end_state<'a>(flow: &'a Flow, end: &SourceRef, now: Timestamp) -> (&'a str, Look, Html) {
     let found = match (flow.stage(end), flow.snapshot.template.present().filter(|_| end.landscape.is_none())) {
         (Some(stage), _) => Some((StageState::leading_vector(stage), stage_state(stage, now))),
         (_, Some(template)) => Some((latest(template), template_state(template))),
@@ -90,7 +90,7 @@ pub(super) async fn target_gates(call: &Call, flow: &Flow) -> Answer<Option<Stag
 }
 
 /// Lists flows with their ends, the vector of their target and their state.
-pub(super) fn flow_table(name: &str, flows: &[&Flow]) -> Markup {
+pub(super) fn flow_table(name: &str, flows: &[&Flow]) -> Html {
     let marks = Marks::new(flows.iter().filter_map(|flow| flow.summary.source_vector.as_deref()).take(1));
     let rows = html! { @for flow in flows {
         @let (look, word) = state(flow);
@@ -105,7 +105,7 @@ pub(super) fn flow_table(name: &str, flows: &[&Flow]) -> Markup {
 }
 
 /// Lists the flows that begin or end at a Stage or a template, if the user may read flows.
-pub(super) async fn flows_at(call: &Call, end: &SourceRef) -> Answer<Markup> {
+pub(super) async fn flows_at(call: &Call, end: &SourceRef) -> Answer<Html> {
     if !call.service.serves(Area::Promotion) || !call.may_list::<VectorPromotionConfig>(&call.project).await? {
         return Ok(html! {});
     }

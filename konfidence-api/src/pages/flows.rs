@@ -6,7 +6,7 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig, condition, condition_type};
 use konfidence_sdk_core::promotion::{FlowState, Phase, awaits_clearance, conditions_of, requires_approval};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Page;
 use super::flow_parts::{FILTERS, end_state, failed_stage, filter_of, flow_table, state, target_gates, urgency};
@@ -14,7 +14,7 @@ use super::graph::{graph, label, placed};
 use super::icons::icon;
 use super::layout::{Block, Edge, columns, draw};
 use super::links::{end_link, end_name};
-use super::parts::{ACTIVE, FAILED, Look, empty, heading, here, link, paged, tabs};
+use super::parts::{ACTIVE, FAILED, Look, empty, heading, here, is_blank, link, paged, tabs};
 use super::text::{Marks, plural, sentence, since};
 use crate::problem::Answer;
 use crate::read::{Board, Call, Flow, Set, encode};
@@ -47,7 +47,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let wording = super::origins::wording(call).await?;
     let main = html! {
         (heading("Flows", "Which vector runs where, and what each promotion waits for."))
-        @for banner in banners.iter().filter(|banner| !banner.0.is_empty()).take(MAX_ROWS) { (banner) }
+        @for banner in banners.iter().filter(|banner| !is_blank(banner)).take(MAX_ROWS) { (banner) }
         @for message in &board.unreadable { div.callout.failed { (FAILED.shape()) div { (sentence(message)) } } }
         @if board.flows.is_empty() {
             section.card aria-label="Flows" { (empty("flow", "This project has no flow yet.", &html! {
@@ -70,7 +70,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     Ok(Page::list("Flows", main))
 }
 
-fn filters(call: &Call, board: &Board, chosen: Option<usize>) -> Markup {
+fn filters(call: &Call, board: &Board, chosen: Option<usize>) -> Html {
     let mut counts = [0; FILTERS.len()];
     for (key, count) in &board.counts {
         counts[filter_of(*key)] += count;
@@ -83,7 +83,7 @@ fn filters(call: &Call, board: &Board, chosen: Option<usize>) -> Markup {
     tabs(call, "Filter by state", "state", &all)
 }
 
-fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool, wording: Option<&Wording>) -> Markup {
+fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool, wording: Option<&Wording>) -> Html {
     let flows: Vec<_> = set.flows.iter().map(|index| &*board.flows[*index]).collect();
     let urgent = flows.iter().copied().filter(|flow| fits(flow)).min_by_key(|flow| urgency(flow));
     html! { section.card data-key=(set.name) {
@@ -101,7 +101,7 @@ fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool,
     } }
 }
 
-fn drawn(call: &Call, name: &str, flows: &[&Flow], wording: Option<&Wording>) -> Markup {
+fn drawn(call: &Call, name: &str, flows: &[&Flow], wording: Option<&Wording>) -> Html {
     let ends: Vec<_> = flows.iter().map(|flow| flow.ends()).collect();
     let nodes: Vec<_> = ends.iter().flatten().collect::<BTreeSet<_>>().into_iter().collect();
     let position = |end: &SourceRef| nodes.binary_search(&end).unwrap_or_default();
@@ -139,7 +139,7 @@ fn drawn(call: &Call, name: &str, flows: &[&Flow], wording: Option<&Wording>) ->
     graph(name, &drawing, 0, &tones, &content)
 }
 
-fn edge_label(flow: &Flow) -> Markup {
+fn edge_label(flow: &Flow) -> Html {
     let (look, word) = match (flow.summary.state, state(flow)) {
         (_, (look, word)) if flow.has_failed_stage() => (look, word.to_owned()),
         (FlowState::InSync, (look, _)) if look == ACTIVE => (ACTIVE, "Deploying".to_owned()),
@@ -158,7 +158,7 @@ fn edge_label(flow: &Flow) -> Markup {
     } }
 }
 
-fn tabled(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
+fn tabled(call: &Call, name: &str, flows: &[&Flow]) -> Html {
     let (shown, more) = if call.parameter("set").is_empty() {
         let all = html! { a.button href=(here(call, &[("set", name), ("page", "")])) { "Show all " (flows.len()) } };
         (&flows[..flows.len().min(MAX_ROWS)], html! { @if flows.len() > MAX_ROWS { (all) } })
@@ -167,17 +167,17 @@ fn tabled(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
     };
     html! {
         (flow_table(name, shown))
-        @if !more.0.is_empty() { footer { (more) } }
+        @if !is_blank(&more) { footer { (more) } }
     }
 }
 
 /// Names what a flow needs, unless it is at rest.
-fn attention(call: &Call, flow: &Flow) -> Option<Markup> {
+fn attention(call: &Call, flow: &Flow) -> Option<Html> {
     let (page, summary, newest) = (link(flow.project(), "flows", &flow.name), &flow.summary, flow.promotions());
     let dialog = |dialog: &str, of: String| format!("{page}?dialog={dialog}&of={}", encode(&of));
     let in_phase = |fits: fn(Phase) -> bool| newest.iter().find(|it| fits(Phase::of_promotion(it)));
     let message = |conditions, type_| condition(conditions, type_).map(|it| sentence(&it.message)).unwrap_or_default();
-    let open = |text: Markup| (text, "Open", page.clone());
+    let open = |text: Html| (text, "Open", page.clone());
     let failed = failed_stage(flow);
     let (text, step, href) = match summary.state {
         _ if failed.is_some() => {

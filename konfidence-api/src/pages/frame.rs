@@ -4,7 +4,7 @@ use http::request::Parts;
 use konfidence_sdk::types::pipeline::{Product, Serving};
 use konfidence_sdk::types::upgrade::{UpgradePlan, UpgradeRun};
 use konfidence_sdk::types::{VectorPromotionConfig, VectorTemplate};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::icons::{icon, sprite};
 use super::parts::{avatar, link};
@@ -80,7 +80,7 @@ impl Navigation {
         Ok(Self { projects, project, decisions, groups })
     }
 
-    fn show(&self, call: &Call, section: &str) -> Markup {
+    fn show(&self, call: &Call, section: &str) -> Html {
         let current = |name| (name == section).then_some("page");
         html! { nav.side aria-label="Main" {
             (brand())
@@ -117,14 +117,14 @@ fn is_used(call: &Call, entries: &[Entry]) -> bool {
     entries.iter().any(|(_, _, page, number)| *number > Some(0) || *page == call.path)
 }
 
-fn brand() -> Markup {
+fn brand() -> Html {
     html! { a.brand href="/" {
         svg viewBox="0 0 22 22" aria-hidden="true" { path d="M7 6v10M15 6l-4.5 5 4.5 5" {} }
         "Konfidence"
     } }
 }
 
-fn user_menu(call: &Call) -> Markup {
+fn user_menu(call: &Call) -> Html {
     let user = &call.user;
     let groups: Vec<_> = user.groups.iter().filter(|group| !group.starts_with("system:")).map(String::as_str).collect();
     html! {
@@ -156,7 +156,7 @@ fn user_menu(call: &Call) -> Markup {
     }
 }
 
-pub(super) async fn inside(call: &Call, head: &Parts, page: Page) -> Markup {
+pub(super) async fn inside(call: &Call, head: &Parts, page: Page) -> Html {
     // The page itself says why the cluster cannot be read.
     let navigation = Navigation::load(call, cookie(&head.headers, PROJECT)).await.unwrap_or_default();
     let list = navigation.groups.iter().flat_map(|(_, entries)| entries).find(|entry| entry.0 == page.section);
@@ -193,7 +193,7 @@ pub(super) async fn inside(call: &Call, head: &Parts, page: Page) -> Markup {
     document(head, if page.name.is_empty() { page.section } else { &page.name }, &body)
 }
 
-pub(super) fn outside(service: &Service, head: &Parts, problem: &Problem) -> Markup {
+pub(super) fn outside(service: &Service, head: &Parts, problem: &Problem) -> Html {
     let here = head.uri.path_and_query().map_or("/", |target| target.as_str());
     let target = if super::exists(here) { here } else { "/" };
     let is_plain = problem.code == "unauthenticated" && !head.uri.path().starts_with("/auth/");
@@ -212,7 +212,7 @@ pub(super) fn outside(service: &Service, head: &Parts, problem: &Problem) -> Mar
     document(head, headline, &body)
 }
 
-fn document(head: &Parts, title: &str, body: &Markup) -> Markup {
+fn document(head: &Parts, title: &str, body: &Html) -> Html {
     let theme = cookie(&head.headers, THEME).filter(|theme| matches!(&**theme, "light" | "dark"));
     html! {
         (DOCTYPE)

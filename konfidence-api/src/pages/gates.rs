@@ -5,7 +5,7 @@ use konfidence_sdk::types::pipeline::condition_type::QUEUED;
 use konfidence_sdk::types::pipeline::{Conditions, Decision, Mode, Preparation, Serving};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use konfidence_sdk_pipeline::{GraphStage, NextPreparation, OpenPromotion, Pipelines};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::facts::plain;
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, link, meter};
@@ -39,11 +39,11 @@ pub(super) fn marks(all: &Pipelines, product: &str) -> Marks {
     marks
 }
 
-pub(super) fn revision_of(open: &OpenPromotion) -> Markup {
+pub(super) fn revision_of(open: &OpenPromotion) -> Html {
     html! { @if let Some(version) = &open.version { code { (version) } " " } code.dim { (short(&open.revision)) } }
 }
 
-pub(super) fn preparation_link(project: &str, name: &str) -> Markup {
+pub(super) fn preparation_link(project: &str, name: &str) -> Html {
     html! { a.text href=(link(project, "preparations", name)) { (name) } }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn queued(serving: &Serving) -> Option<(&str, String)> {
 }
 
 /// Returns how the deployment of a stage is.
-pub(super) fn health(stage: &GraphStage) -> (Look, Markup) {
+pub(super) fn health(stage: &GraphStage) -> (Look, Html) {
     match stage.healthy_time {
         _ if stage.is_degraded => (FAILED, html! { "Degraded" }),
         _ if stage.has_failed => (FAILED, html! { "Not ready" }),
@@ -75,7 +75,7 @@ pub(super) fn look_of(next: &NextPreparation) -> Look {
 }
 
 /// Shows a line for each gate, and one for each upstream stage with the end of its soak.
-pub(super) fn gates(explanation: &Fact, now: Timestamp) -> Markup {
+pub(super) fn gates(explanation: &Fact, now: Timestamp) -> Html {
     html! { ol.items { @for (topic, name) in GATES { @for gate in explanation.about(topic) {
         li.gate {
             (Look::of(gate.state).shape())
@@ -88,7 +88,7 @@ pub(super) fn gates(explanation: &Fact, now: Timestamp) -> Markup {
     } } } }
 }
 
-fn soak(stage: &Fact, now: Timestamp) -> Markup {
+fn soak(stage: &Fact, now: Timestamp) -> Html {
     let seconds = stage.details.get("soakSeconds").and_then(serde_json::Value::as_i64).unwrap_or_default();
     html! { @if let Some(end) = stage.until.filter(|end| *end > now) {
         @let passed = seconds - end.duration_since(now).as_secs();
@@ -107,7 +107,7 @@ pub(super) fn exactly(seconds: i64) -> String {
 }
 
 /// Returns the buttons for a Preparation: Review while votes are open, and Withdraw or Promote in a `Manual` stage.
-pub(super) async fn steps(call: &Call, all: &Pipelines, preparation: &Preparation, is_next: bool) -> Answer<Markup> {
+pub(super) async fn steps(call: &Call, all: &Pipelines, preparation: &Preparation, is_next: bool) -> Answer<Html> {
     let (name, order) = (preparation.name_any(), &preparation.spec.order_name);
     let serving = named(&all.servings, order);
     let can = async |operation, name: &str| Action::new(operation, &call.project, name).can(call).await;
@@ -135,7 +135,7 @@ pub(super) async fn steps(call: &Call, all: &Pipelines, preparation: &Preparatio
 }
 
 /// Shows the Preparation that an explanation of a stage is about, with its gates; nothing if all is deployed.
-pub(super) async fn next_preparation(call: &Call, all: &Pipelines, explanation: &Fact) -> Answer<Markup> {
+pub(super) async fn next_preparation(call: &Call, all: &Pipelines, explanation: &Fact) -> Answer<Html> {
     let name = explanation.details.get("preparation").and_then(|name| name.as_str()).unwrap_or_default();
     let Some(preparation) = named(&all.preparations, name) else { return Ok(html! {}) };
     let queue = named(&all.servings, &preparation.spec.order_name).and_then(queued).filter(|it| it.0 == name);

@@ -1,6 +1,6 @@
 //! A drawing as SVG. Positions are attributes, because the Content-Security-Policy forbids styles on elements.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::layout::{Drawing, Line};
 
@@ -8,7 +8,7 @@ use super::layout::{Drawing, Line};
 const LABEL: i32 = 24;
 
 /// Shows a drawing with the tone of each line. `content` is made of [`placed`] and [`label`].
-pub(super) fn graph(name: &str, drawing: &Drawing, top: i32, tones: &[&str], content: &Markup) -> Markup {
+pub(super) fn graph(name: &str, drawing: &Drawing, top: i32, tones: &[&str], content: &Html) -> Html {
     let mut lines: Vec<_> = drawing.lines.iter().zip(tones).collect();
     // Where lines share a stretch, the one that needs attention is on top.
     lines.sort_by_key(|(_, tone)| matches!(**tone, "active" | "blocked" | "failed"));
@@ -28,12 +28,12 @@ pub(super) fn graph(name: &str, drawing: &Drawing, top: i32, tones: &[&str], con
     } }
 }
 
-pub(super) fn placed(x: i32, y: i32, width: i32, height: i32, content: &Markup) -> Markup {
+pub(super) fn placed(x: i32, y: i32, width: i32, height: i32, content: &Html) -> Html {
     html! { foreignObject x=(x) y=(y) width=(width) height=(height) { (content) } }
 }
 
 /// Places a label on the straight end of a line, before the tip of its arrow.
-pub(super) fn label(drawing: &Drawing, line: &Line, content: &Markup) -> Markup {
+pub(super) fn label(drawing: &Drawing, line: &Line, content: &Html) -> Html {
     let (x, y) = line.tip();
     placed(
         x - drawing.label_width - 10,

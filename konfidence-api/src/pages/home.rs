@@ -7,7 +7,7 @@ use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::StageState;
 use konfidence_sdk_git::project::internal::LandscapeStage;
 use konfidence_sdk_pipeline::OpenPromotion;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::icons::icon;
 use super::links::end_name;
@@ -99,7 +99,7 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     Ok(Page::list("Needs you", main))
 }
 
-fn failed(failure: &Failure, wording: Option<&Wording>) -> Markup {
+fn failed(failure: &Failure, wording: Option<&Wording>) -> Html {
     html! { li.item data-key=(failure.page) {
         (if failure.noun == Failure::HOTFIX { BLOCKED.shape() } else { FAILED.shape() })
         div {
@@ -120,7 +120,7 @@ fn failed_source(decision: &Decision) -> Option<String> {
 }
 
 /// Shows a candidate by its changes, if its target is among `stages`.
-fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> Option<Markup> {
+fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> Option<Html> {
     let Decision::Promotion(flow, promotion) = decision else { return None };
     let review = reviews::of(call, stages, promotion)?;
     Some(html! { li.item data-key={ (flow.project()) "/" (review.promotion) } {
@@ -136,7 +136,7 @@ fn through_git(call: &Call, decision: &Decision, stages: &[LandscapeStage]) -> O
 }
 
 /// Offers one review for each stage of `project` in which several releases wait.
-fn together(call: &Call, project: &str, shown: &[Decision]) -> Markup {
+fn together(call: &Call, project: &str, shown: &[Decision]) -> Html {
     let mut numbers = BTreeMap::<_, usize>::new();
     for decision in shown.iter().filter(|it| !it.is_rollback()) {
         if let Decision::Promotion(flow, promotion) = decision
@@ -165,7 +165,7 @@ fn needs(open: &OpenPromotion) -> String {
     }
 }
 
-fn item(call: &Call, decision: &Decision, wording: Option<&Wording>, changes: &Markup) -> Markup {
+fn item(call: &Call, decision: &Decision, wording: Option<&Wording>, changes: &Html) -> Html {
     let (kind, project, name) = decision.subject();
     let what = match decision {
         Decision::Promotion(flow, promotion) => html! {
@@ -231,7 +231,7 @@ pub(super) async fn search(call: &Call) -> Answer<Page> {
     Ok(Page::list("Search", main))
 }
 
-fn found(hit: &Hit) -> Markup {
+fn found(hit: &Hit) -> Html {
     let (picture, noun) = match &*hit.kind {
         "VectorPromotionConfig" => ("flow", "Flow"),
         "VectorPromotion" => ("arrow", "Promotion"),

@@ -1,12 +1,12 @@
 //! The icons, which every page has once and refers to by name.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
-pub(super) fn icon(name: &str) -> Markup {
+pub(super) fn icon(name: &str) -> Html {
     html! { svg.icon aria-hidden="true" { use href={ "#" (name) } {} } }
 }
 
-pub(super) fn sprite() -> Markup {
+pub(super) fn sprite() -> Html {
     html! { svg.sprite {
         symbol id="active" viewBox="0 0 16 16" {
             circle cx="8" cy="8" r="6.2" {}

@@ -1,7 +1,7 @@
 //! The addresses and names by which pages refer to Stages, templates and vectors.
 
 use konfidence_sdk::types::SourceRef;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::parts::link;
 use super::text::Marks;
@@ -18,7 +18,7 @@ pub(super) fn end_link(project: &str, end: &SourceRef) -> String {
     }
 }
 
-pub(super) fn vector_link(call: &Call, marks: &Marks, vector: &str) -> Markup {
+pub(super) fn vector_link(call: &Call, marks: &Marks, vector: &str) -> Html {
     html! { @if vector.is_empty() { (marks.vector(vector)) } @else {
         a href=(vector_page(call, vector)) { (marks.vector(vector)) }
     } }

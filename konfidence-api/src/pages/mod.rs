@@ -50,7 +50,7 @@ use http::request::Parts;
 use http::{HeaderValue, Uri};
 use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::{BoxFuture, Timestamp};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use self::dialog::Dialog;
 use self::parts::{FAILED, empty};
@@ -105,18 +105,18 @@ struct Page {
     section: &'static str,
     /// The name of its object; empty for a list.
     name: String,
-    main: Markup,
+    main: Html,
     dialog: Option<Dialog>,
     /// When it changes even if no object does.
     until: Option<Timestamp>,
 }
 
 impl Page {
-    fn list(section: &'static str, main: Markup) -> Self {
+    fn list(section: &'static str, main: Html) -> Self {
         Self { section, name: String::new(), main, dialog: None, until: None }
     }
 
-    fn object(call: &Call, section: &'static str, explanation: &Fact, main: Markup) -> Self {
+    fn object(call: &Call, section: &'static str, explanation: &Fact, main: Html) -> Self {
         Self { name: call.name.clone(), until: facts::earliest(explanation, call.now()), ..Self::list(section, main) }
     }
 
@@ -183,7 +183,7 @@ fn failure(call: &Call, problem: &Problem) -> Page {
     }
 }
 
-fn send(head: &Parts, status: u16, document: Markup) -> Response {
+fn send(head: &Parts, status: u16, document: Html) -> Response {
     respond_compressed(head, status, "text/html; charset=utf-8", text::visible(document.into_string()).into_bytes())
 }
 

@@ -3,7 +3,7 @@
 use konfidence_sdk::types::pipeline::{Decision, Mode, Order, Preparation, Serving};
 use konfidence_sdk::{ResourceExt, json};
 use konfidence_sdk_pipeline::Pipelines;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::dialog::{Dialog, note};
 use super::gates::{gates, marks};
@@ -81,7 +81,7 @@ async fn edit(call: &Call, all: &Pipelines, order: &Order) -> Answer<Dialog> {
 }
 
 /// Shows "Runs after" and the mode, with the values of `stage` (W123).
-fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>, stage: &Stage) -> Markup {
+fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>, stage: &Stage) -> Html {
     let (chosen, own) = (order.map_or(&[][..], Order::after), order.map(ResourceExt::name_any));
     // Those that it runs after come first and in their order, also if they are gone: saving must not drop one unseen.
     let mut offered: Vec<_> = chosen.iter().map(|after| after.order.clone()).collect();
@@ -119,7 +119,7 @@ fn stage_fields(all: &Pipelines, product: &str, order: Option<&Order>, stage: &S
 }
 
 /// Shows which Preparation is meant, what it replaces, and its gates.
-fn subject(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparation) -> Markup {
+fn subject(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparation) -> Html {
     let (marks, spec) = (marks(all, &order.spec.product_ref.name), &preparation.spec);
     let explanation = all.explain(&order.name_any(), Some(&preparation.name_any()), call.now()).ok();
     html! {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::types::pipeline::{Approval, Conditions, Decision, Mode, Order, Preparation, Serving};
 use konfidence_sdk_pipeline::{Deployment, Pipelines, RecordCheck, RecordState};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::gates::{QUEUE, exactly, gates, health, look_of, marks, next_preparation, preparation_link, queued, steps};
 use super::parts::{
@@ -59,7 +59,7 @@ pub(super) async fn order(call: &Call) -> Answer<Page> {
     Ok(Page::object(call, "Products", &explanation, main).with(dialog))
 }
 
-fn pipeline(call: &Call, all: &Pipelines, product: &str, marks: &Marks) -> Markup {
+fn pipeline(call: &Call, all: &Pipelines, product: &str, marks: &Marks) -> Html {
     let Some(graph) = all.graph(product) else {
         return nothing("The Product does not exist. Apply it, or delete this Order.");
     };
@@ -106,7 +106,7 @@ fn state(all: &Pipelines, preparation: &Preparation) -> (Look, String) {
     }
 }
 
-fn preparations(call: &Call, all: &Pipelines, shown: &[(&Preparation, Markup)], marks: &Marks) -> Markup {
+fn preparations(call: &Call, all: &Pipelines, shown: &[(&Preparation, Html)], marks: &Marks) -> Html {
     if shown.is_empty() {
         return nothing("Nothing has been rendered yet. The explanation above says why.");
     }
@@ -156,7 +156,7 @@ pub(super) async fn preparation(call: &Call) -> Answer<Page> {
 }
 
 /// Lists the votes, each with the comment that its Approval among `approvals` has.
-fn votes(preparation: &Preparation, approvals: &[Arc<Approval>]) -> Markup {
+fn votes(preparation: &Preparation, approvals: &[Arc<Approval>]) -> Html {
     let Some(policy) = &preparation.spec.promotion.approvals else {
         return card("Votes", "", &nothing("This stage needs no approvals."));
     };
@@ -180,7 +180,7 @@ fn votes(preparation: &Preparation, approvals: &[Arc<Approval>]) -> Markup {
 }
 
 /// Shows the artifact, and its records as the registry has them.
-async fn artifact(call: &Call, preparation: &Preparation) -> Markup {
+async fn artifact(call: &Call, preparation: &Preparation) -> Html {
     let (spec, name) = (&preparation.spec, preparation.name_any());
     let reading = call.service.registries.verified(call, &spec.order_name, Resource::of::<Preparation>()).await;
     let records = match reading.map_or_else(|problem| Some(Err(problem.detail)), |reading| reading.known) {
@@ -210,7 +210,7 @@ async fn artifact(call: &Call, preparation: &Preparation) -> Markup {
     } }
 }
 
-fn records(deployment: &Deployment) -> Markup {
+fn records(deployment: &Deployment) -> Html {
     let entry = &deployment.entry;
     let record = |kind: &str, check: &Option<RecordCheck>, digest: &Option<String>, time| {
         html! { @if let Some(check) = check {

@@ -11,7 +11,7 @@ use konfidence_sdk::types::{Stage, VectorTemplate};
 use konfidence_sdk_application::config::is_template_of_pushes;
 use konfidence_sdk_application::services::{Origins, Provenance};
 use konfidence_sdk_core::release::ids::vector_id;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text::sentence;
 use crate::problem::Answer;
@@ -37,7 +37,7 @@ pub(super) async fn wording_of(call: &Call, project: &str) -> Answer<Option<Word
 }
 
 /// Shows a stored message as a sentence, in the team's terms.
-pub(super) fn message(wording: Option<&Wording>, text: &str) -> Markup {
+pub(super) fn message(wording: Option<&Wording>, text: &str) -> Html {
     wording.map_or_else(|| sentence(text), |wording| sentence(&wording.text(text)))
 }
 
@@ -84,7 +84,7 @@ async fn stored(call: &Call, project: &str) -> Answer<Vec<Origin>> {
 }
 
 /// Shows where `vector` came from, and the images that it would change in `stage`.
-pub(super) fn section(origins: &Origins, stage: &Stage, vector: &str) -> Markup {
+pub(super) fn section(origins: &Origins, stage: &Stage, vector: &str) -> Html {
     let active = stage.active().map_or("", |it| &it.vector);
     let own = origins.provenance(vector, active);
     let changes = origins.changes_in(stage, vector);
@@ -107,7 +107,7 @@ pub(super) fn section(origins: &Origins, stage: &Stage, vector: &str) -> Markup 
     } } }
 }
 
-pub(super) fn pushed(push: &Provenance) -> Markup {
+pub(super) fn pushed(push: &Provenance) -> Html {
     html! {
         "pushed"
         @if !push.by.is_empty() { " by " (push.by) }

@@ -1,7 +1,7 @@
 //! The components that pages are made of. A state is always a word and a shape, not only a colour (W79).
 
 use konfidence_sdk::kernel::FactState;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::icons::icon;
 use crate::act::Can;
@@ -46,30 +46,30 @@ impl Look {
         }
     }
 
-    pub(super) fn shape(self) -> Markup {
+    pub(super) fn shape(self) -> Html {
         html! { svg class={ "icon state " (self.tone) } aria-hidden="true" { use href={ "#" (self.icon) } {} } }
     }
 
-    pub(super) fn badge(self, word: &str) -> Markup {
+    pub(super) fn badge(self, word: &str) -> Html {
         html! { span class={ "badge " (self.tone) } { (icon(self.icon)) (word) } }
     }
 
     /// Shows the shape before a short text.
-    pub(super) fn line(self, text: &Markup) -> Markup {
+    pub(super) fn line(self, text: &Html) -> Html {
         html! { span.row { (self.shape()) span { (text) } } }
     }
 
     /// Shows an entry of a list of `items` or `effects`.
-    pub(super) fn item(self, content: &Markup) -> Markup {
+    pub(super) fn item(self, content: &Html) -> Html {
         html! { li.item { (self.shape()) div { (content) } } }
     }
 
-    pub(super) fn callout(self, content: &Markup) -> Markup {
+    pub(super) fn callout(self, content: &Html) -> Html {
         html! { section class={ "callout " (self.tone) } aria-label="Explanation" { (self.shape()) div { (content) } } }
     }
 }
 
-pub(super) fn title(name: &str, badge: Option<(Look, &str)>, lead: &Markup, actions: &Markup) -> Markup {
+pub(super) fn title(name: &str, badge: Option<(Look, &str)>, lead: &Html, actions: &Html) -> Html {
     html! { div.title {
         div {
             div.row { h1 { (name) } @if let Some((look, word)) = badge { (look.badge(word)) } }
@@ -79,16 +79,21 @@ pub(super) fn title(name: &str, badge: Option<(Look, &str)>, lead: &Markup, acti
     } }
 }
 
-pub(super) fn heading(name: &str, lead: &str) -> Markup {
+pub(super) fn heading(name: &str, lead: &str) -> Html {
     title(name, None, &html! { (lead) }, &html! {})
 }
 
-pub(super) fn card(name: &str, aside: &str, body: &Markup) -> Markup {
+pub(super) fn card(name: &str, aside: &str, body: &Html) -> Html {
     html! { section.card data-key=(name) { header { h2 { (name) } span.dim { (aside) } } (body) } }
 }
 
+/// Returns whether a template has rendered nothing. Maud shows its text only to an owner, hence the copy.
+pub(super) fn is_blank(part: &Html) -> bool {
+    part.clone().into_string().is_empty()
+}
+
 /// Shows a table that scrolls sideways where it does not fit.
-pub(super) fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
+pub(super) fn table(label: &str, columns: &[&str], rows: &Html) -> Html {
     html! { div.scroll tabindex="0" role="group" aria-label=(label) { table {
         thead { tr { @for column in columns { th { (column) } } } }
         tbody { (rows) }
@@ -96,25 +101,25 @@ pub(super) fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
 }
 
 /// Says that there is nothing to show, and what to do next (W80).
-pub(super) fn empty(picture: &str, headline: &str, advice: &Markup) -> Markup {
+pub(super) fn empty(picture: &str, headline: &str, advice: &Html) -> Html {
     html! { div.empty { span.picture { (icon(picture)) } p { b { (headline) } } (advice) } }
 }
 
-pub(super) fn nothing(text: &str) -> Markup {
+pub(super) fn nothing(text: &str) -> Html {
     html! { p.body.dim { (text) } }
 }
 
-pub(super) fn person(name: &str) -> Markup {
+pub(super) fn person(name: &str) -> Html {
     html! { span.row { (avatar(name)) (name) } }
 }
 
-pub(super) fn avatar(name: &str) -> Markup {
+pub(super) fn avatar(name: &str) -> Html {
     let initial = name.rsplit([':', '#']).next().unwrap_or(name).chars().find(|letter| letter.is_alphanumeric());
     html! { span.avatar aria-hidden="true" { (initial.unwrap_or('?').to_uppercase().to_string()) } }
 }
 
 /// Shows shares of a whole, each with its tone.
-pub(super) fn meter(label: &str, total: i64, shares: &[(&str, i64)]) -> Markup {
+pub(super) fn meter(label: &str, total: i64, shares: &[(&str, i64)]) -> Html {
     let percent = |part: i64| {
         let hundredths = part.clamp(0, total.max(0)).saturating_mul(10_000) / total.max(1);
         format!("{}.{:02}%", hundredths / 100, hundredths % 100)
@@ -152,7 +157,7 @@ impl<'a> Opener<'a> {
 
     /// Shows it, disabled unless the action is allowed (W66). It then still opens its dialog, which says why: a tooltip
     /// alone would be out of reach of a finger or a keyboard.
-    pub(super) fn show(&self, can: &Can) -> Markup {
+    pub(super) fn show(&self, can: &Can) -> Html {
         let style = if can.allowed || self.style == "quiet" { self.style } else { "" };
         html! {
             a class={ "button " (style) } href=(self.href) data-opens aria-disabled=[(!can.allowed).then_some("true")]
@@ -182,7 +187,7 @@ pub(super) fn link(project: &str, folder: &str, name: &str) -> String {
 }
 
 /// Shows tabs, each with the value that it gives `parameter`. The first has none.
-pub(super) fn tabs(call: &Call, label: &str, parameter: &str, tabs: &[(&str, Markup)]) -> Markup {
+pub(super) fn tabs(call: &Call, label: &str, parameter: &str, tabs: &[(&str, Html)]) -> Html {
     let current = Some(call.parameter(parameter)).filter(|value| tabs.iter().any(|tab| tab.0 == *value));
     html! { nav.tabs aria-label=(label) { @for (value, content) in tabs {
         a href=(here(call, &[(parameter, value), ("page", "")]))
@@ -191,7 +196,7 @@ pub(super) fn tabs(call: &Call, label: &str, parameter: &str, tabs: &[(&str, Mar
 }
 
 /// Returns the items of the page that the URL names, and the links to the others.
-pub(super) fn paged<'a, T>(call: &Call, items: &'a [T]) -> (&'a [T], Markup) {
+pub(super) fn paged<'a, T>(call: &Call, items: &'a [T]) -> (&'a [T], Html) {
     let pages = items.len().div_ceil(PAGE_SIZE).max(1);
     let page = call.parameter("page").parse().unwrap_or(1_usize).clamp(1, pages);
     let (first, last) = ((page - 1) * PAGE_SIZE, items.len().min(page * PAGE_SIZE));

@@ -7,7 +7,7 @@ use konfidence_sdk::kernel::Fact;
 use konfidence_sdk::types::kratix::ResourceBinding;
 use konfidence_sdk::types::upgrade::{UpgradePlan, UpgradeRun};
 use konfidence_sdk::upgrade::Preview;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::dialog::{Dialog, effects};
 use super::parts::{
@@ -103,7 +103,7 @@ pub(super) async fn runs(call: &Call) -> Answer<Page> {
     Ok(Page::list("Runs", main))
 }
 
-fn run_list(runs: &[Arc<UpgradeRun>]) -> Markup {
+fn run_list(runs: &[Arc<UpgradeRun>]) -> Html {
     html! { ul.items { @for run in runs {
         @let (name, (look, word), totals) = (run.name_any(), run::state(run), run::Totals::of(run));
         li.item data-key=(name) {
@@ -167,7 +167,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     Ok(Page::object(call, "Plans", &explanation, main).with(dialog))
 }
 
-fn show_preview(preview: &Preview) -> Markup {
+fn show_preview(preview: &Preview) -> Html {
     let groups = html! { ol.items { @for group in &preview.groups {
         (NOTE.item(&html! {
             div.row.wrap {
@@ -232,7 +232,7 @@ async fn dialog(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, Strin
     Ok(Some(if is_start { dialog.then("/upgrade/runs/".to_owned()) } else { dialog }))
 }
 
-fn start(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, String>) -> Markup {
+fn start(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, String>) -> Html {
     let mut consequences = Vec::new();
     if let Some(active) = active_run(plan) {
         consequences

@@ -3,7 +3,7 @@
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::policy::{GateKind, GateState, StageGates, StageName};
 use konfidence_sdk::types::SourceRef;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::links::end_link;
 use super::parts::{BLOCKED, DONE, Look, NOTE, SKIPPED, WAITING, card, nothing, person};
@@ -28,7 +28,7 @@ fn look(gate: &GateState) -> (Look, &'static str) {
 }
 
 /// Lists gates. With `subject`, a Stage and a promotion, each closed one offers its override.
-pub(super) fn list(gates: &[GateState], subject: Option<(&StageName, &str)>, now: Timestamp) -> Markup {
+pub(super) fn list(gates: &[GateState], subject: Option<(&StageName, &str)>, now: Timestamp) -> Html {
     html! { @if !gates.is_empty() { ul.effects.gates aria-label="Gates" { @for gate in gates {
         @let (look, word) = look(gate);
         (look.item(&html! {
@@ -52,7 +52,7 @@ pub(super) fn list(gates: &[GateState], subject: Option<(&StageName, &str)>, now
 }
 
 /// Shows what closes a Stage for everyone: a freeze, or a policy that is missing or invalid.
-pub(super) fn banner(gates: &StageGates) -> Markup {
+pub(super) fn banner(gates: &StageGates) -> Html {
     let stage = &gates.stage;
     html! { @for gate in gates.gates.iter().filter(|gate| !gate.is_open && matches!(gate.kind, GateKind::Freeze | GateKind::BuiltIn)) {
         div.callout.blocked role="status" data-key={ "banner " (stage) (gate.policy) (gate.name) } {
@@ -72,7 +72,7 @@ pub(super) fn banner(gates: &StageGates) -> Markup {
 }
 
 /// Shows what the policies of a Stage ask for, and when its windows are open.
-pub(super) fn cards(gates: &StageGates, now: Timestamp) -> Markup {
+pub(super) fn cards(gates: &StageGates, now: Timestamp) -> Html {
     let (timed, others): (Vec<_>, Vec<_>) =
         gates.gates.iter().cloned().partition(|it| matches!(it.kind, GateKind::Window | GateKind::Freeze));
     let second = |time: Timestamp| time.as_second() - now.as_second();

@@ -3,14 +3,14 @@
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::types::pipeline::{Conditions, Product, condition_type};
 use konfidence_sdk_pipeline::{Graph, GraphStage, OpenPromotion, Pipelines, UserStep};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::gates::{health, look_of, marks, next_preparation, queued};
 use super::graph::{graph, placed};
 use super::icons::icon;
 use super::layout::{Block, Edge, columns, draw};
 use super::parts::{
-    ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, card, empty, heading, link, nothing, paged, title,
+    ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, card, empty, heading, is_blank, link, nothing, paged, title,
 };
 use super::text::{Marks, capital, listed, plural, sentence, short};
 use super::{Page, facts, order_dialogs};
@@ -46,7 +46,7 @@ pub(super) fn stages_of(graph: &Graph) -> impl Iterator<Item = &GraphStage> {
     graph.columns.iter().flat_map(|column| &column.environments).flat_map(|environment| &environment.stages)
 }
 
-fn summary(product: &Product, graph: Option<&Graph>) -> Markup {
+fn summary(product: &Product, graph: Option<&Graph>) -> Html {
     let stages = || graph.into_iter().flat_map(stages_of);
     html! {
         "Version " (product.spec.source.version)
@@ -59,7 +59,7 @@ fn summary(product: &Product, graph: Option<&Graph>) -> Markup {
 }
 
 /// Shows a stage. Outside of the graph it also names its Environment.
-fn node(project: &str, stage: &GraphStage, marks: &Marks, names_environment: bool) -> Markup {
+fn node(project: &str, stage: &GraphStage, marks: &Marks, names_environment: bool) -> Html {
     let (look, text) = health(stage);
     let upstream = match &*stage.after_in_environment {
         [] => format!("First wave of {}", stage.environment),
@@ -84,7 +84,7 @@ fn node(project: &str, stage: &GraphStage, marks: &Marks, names_environment: boo
     } }
 }
 
-fn tiles(project: &str, graph: &Graph, marks: &Marks) -> Markup {
+fn tiles(project: &str, graph: &Graph, marks: &Marks) -> Html {
     html! { div.tiles { @for stage in stages_of(graph) { (node(project, stage, marks, true)) } } }
 }
 
@@ -153,8 +153,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 footer { (NOTE.shape()) span.grow { (sentence(cycle)) } }
             }
         }
-        @if !next.0.is_empty() || !open.is_empty() {
-            div.split.even[!next.0.is_empty() && !open.is_empty()].single[next.0.is_empty() || open.is_empty()] {
+        @if !is_blank(&next) || !open.is_empty() {
+            div.split.even[!is_blank(&next) && !open.is_empty()].single[is_blank(&next) || open.is_empty()] {
                 (next)
                 @if !open.is_empty() {
                     (card("Open promotions", "that wait for a person", &html! {
@@ -168,7 +168,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     Ok(Page { name: call.name.clone(), until, ..Page::list("Products", main) }.with(dialog))
 }
 
-fn open_promotion(call: &Call, promotion: &OpenPromotion) -> Markup {
+fn open_promotion(call: &Call, promotion: &OpenPromotion) -> Html {
     let opener = |label, dialog| Opener::new(call, label, dialog, &promotion.preparation);
     html! { li.item data-key=(promotion.order) {
         (if promotion.is_approved { NOTE } else { BLOCKED }.shape())
@@ -221,7 +221,7 @@ fn groups(graph: &Graph) -> Vec<Group<'_>> {
     placed.map(|(column, stage)| Group { column, environment: "", stages: vec![*stage] }).collect()
 }
 
-fn drawn(all: &Pipelines, shown: &Graph, marks: &Marks) -> Markup {
+fn drawn(all: &Pipelines, shown: &Graph, marks: &Marks) -> Html {
     let groups = groups(shown);
     let find = |order: &str| {
         groups.iter().enumerate().find_map(|(number, group)| {

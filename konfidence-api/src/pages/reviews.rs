@@ -7,7 +7,7 @@ use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk_core::release::versions::abbreviated;
 use konfidence_sdk_git::project::internal::{LandscapeStage, review};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::apps;
@@ -61,21 +61,21 @@ pub(super) fn question(review: &Review) -> String {
 }
 
 /// Shows a link that leaves the console. Its address comes from an object, so only HTTPS is followed.
-pub(super) fn outward(url: Option<&String>, text: &Markup) -> Markup {
+pub(super) fn outward(url: Option<&String>, text: &Html) -> Html {
     html! { @if let Some(url) = url.filter(|url| url.starts_with("https://")) { a.text href=(url) rel="noreferrer" target="_blank" { (text) } } @else { (text) } }
 }
 
-pub(super) fn rollback(review: &Review) -> Markup {
+pub(super) fn rollback(review: &Review) -> Html {
     html! { @if let Some(rollback) = &review.rollback { p { b { "This is a rollback. " } (rollback) } } }
 }
 
-pub(super) fn warnings(all: &[String]) -> Markup {
+pub(super) fn warnings(all: &[String]) -> Html {
     html! { @if !all.is_empty() {
         div.callout.blocked data-key="warnings" { (BLOCKED.shape()) ul.effects { @for warning in all { li { b { "Warning: " } (warning) "." } } } }
     } }
 }
 
-fn changes(review: &Review) -> Markup {
+fn changes(review: &Review) -> Html {
     html! { ul.effects {
         @for change in review.changes.iter().flatten() { li.row.wrap {
             @let [from, to] = [&change.from, &change.to].map(|version| version.as_deref().unwrap_or_default());
@@ -88,7 +88,7 @@ fn changes(review: &Review) -> Markup {
 }
 
 /// Lists the keys that came with the version. Their values stay in git, which this user may not be allowed to read.
-fn configuration(review: &Review) -> Markup {
+fn configuration(review: &Review) -> Html {
     let Some(list) = review.configuration.as_ref().filter(|list| !list.keys.is_empty()) else { return html! {} };
     let files: BTreeSet<_> = list.keys.iter().map(|key| &key.target_file).collect();
     html! { section data-key="configuration" {
@@ -106,7 +106,7 @@ fn configuration(review: &Review) -> Markup {
     } }
 }
 
-fn runs(all: &[Run]) -> Markup {
+fn runs(all: &[Run]) -> Html {
     html! { ul.effects {
         @for run in all {
             @let look = if run.has_failed { FAILED } else if !run.has_run { WAITING } else if run.checks.is_empty() { NOTE } else { DONE };
@@ -121,11 +121,11 @@ fn runs(all: &[Run]) -> Markup {
     } }
 }
 
-fn not_examined(review: &Review) -> Markup {
+fn not_examined(review: &Review) -> Html {
     html! { p.dim { b { "Not examined: " } (review.not_examined.join("; ")) "." } }
 }
 
-pub(super) fn show(call: &Call, review: &Review) -> Markup {
+pub(super) fn show(call: &Call, review: &Review) -> Html {
     html! {
         (rollback(review)) (warnings(&review.warnings))
         section data-key="changes" {
@@ -184,7 +184,7 @@ async fn reviewed(
     (review, promotion): (&Review, &VectorPromotion),
     reason: Option<&str>,
     is_frozen: bool,
-) -> Answer<(String, Markup)> {
+) -> Answer<(String, Html)> {
     let by_version = approval(call, stages, review);
     let version = by_version.is_some().then_some(&review.version);
     let action =

@@ -4,13 +4,13 @@ use konfidence_sdk::Timestamp;
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::types::policy::{Outcome, PREVIEW_HEADER};
 use konfidence_sdk_core::policy::{Reading, RolloutState, StageGates};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, WAITING, card, meter};
 use super::policies::{self, stage_link};
 use super::text::{Marks, at, countdown, sentence, span};
 
-pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup {
+pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Html {
     let dialog = |name: &str| format!("{}?dialog={name}", stage_link(&gates.stage));
     html! {
         @if !gates.holding_traffic.is_empty() {
@@ -41,7 +41,7 @@ fn preview(gates: &StageGates, rollout: &RolloutState) -> String {
 }
 
 /// Shows the five steps of a release that runs side by side, and its workloads (D66).
-pub(super) fn release(release: &Fact) -> Markup {
+pub(super) fn release(release: &Fact) -> Html {
     let now = release.facts.iter().find(|step| matches!(step.state, FactState::Active | FactState::Failed));
     card(
         "Release",
@@ -56,7 +56,7 @@ pub(super) fn release(release: &Fact) -> Markup {
     )
 }
 
-pub(super) fn state(rollout: &RolloutState, marks: &Marks, now: Timestamp) -> Markup {
+pub(super) fn state(rollout: &RolloutState, marks: &Marks, now: Timestamp) -> Html {
     let look = if rollout.failure.is_some() {
         FAILED
     } else if rollout.awaits_approval {
@@ -95,7 +95,7 @@ pub(super) fn state(rollout: &RolloutState, marks: &Marks, now: Timestamp) -> Ma
     }
 }
 
-fn plot(check: &Reading) -> Markup {
+fn plot(check: &Reading) -> Html {
     let (Some(first), Some(last)) = (check.points.first(), check.points.last()) else { return html! {} };
     let values = check.points.iter().map(|point| point.1).chain(check.min).chain(check.max);
     let (low, high) = values.fold((0.0_f64, f64::MIN_POSITIVE), |(low, high), value| (low.min(value), high.max(value)));

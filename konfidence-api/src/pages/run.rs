@@ -5,7 +5,7 @@ use konfidence_sdk::types::kratix::ResourceBinding;
 use konfidence_sdk::types::upgrade::{GroupStatus, ResourceRef, RunState, UpgradeCondition, UpgradeRun};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use konfidence_sdk_core::upgrade::{EntryOutcome, GroupProgress};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, PAUSED, SKIPPED, WAITING, card, here, link, meter, paged, table,
@@ -74,7 +74,7 @@ impl Totals {
         format!("{} of {} upgraded, {} failed, {} skipped", self.upgraded, self.all, self.failed, self.skipped)
     }
 
-    pub(super) fn meter(&self) -> Markup {
+    pub(super) fn meter(&self) -> Html {
         meter(&self.label(), self.all, &self.shares())
     }
 }
@@ -164,7 +164,7 @@ impl Shown<'_> {
         groups(self.run).iter().position(|group| !group.is_closed()).filter(|_| !self.run.is_terminal())
     }
 
-    fn figures(&self) -> Markup {
+    fn figures(&self) -> Html {
         let totals = Totals::sum(groups(self.run), &self.progress);
         let others = [
             (ACTIVE, "In flight", totals.in_flight),
@@ -181,7 +181,7 @@ impl Shown<'_> {
         } } }
     }
 
-    fn group(&self, index: usize, status: &GroupStatus) -> Markup {
+    fn group(&self, index: usize, status: &GroupStatus) -> Html {
         let (progress, is_current) = (self.progress.get(index), self.current() == Some(index));
         let totals = Totals::sum(std::slice::from_ref(status), progress.map(std::slice::from_ref).unwrap_or_default());
         let look = match status {
@@ -223,7 +223,7 @@ impl Shown<'_> {
     }
 
     /// Shows a cell for each resource. Only those of the current group stand for a certain one.
-    fn cells(&self, current: Option<&GroupProgress>, totals: &Totals) -> Markup {
+    fn cells(&self, current: Option<&GroupProgress>, totals: &Totals) -> Html {
         let count = |number: i64| usize::try_from(number).unwrap_or(0);
         if count(totals.all) > MAX_CELLS {
             return html! { div.cells { (totals.meter()) } };
@@ -244,7 +244,7 @@ impl Shown<'_> {
     }
 
     /// Lists the resources of the group that the URL names.
-    fn resources(&self) -> Markup {
+    fn resources(&self) -> Html {
         let name = self.call.parameter("group");
         let mut all = self.progress.iter().zip(groups(self.run));
         let Some((group, status)) = all.find(|(_, status)| status.name == name && self.names_resources) else {
@@ -267,14 +267,14 @@ impl Shown<'_> {
         } }
     }
 
-    fn skipping(&self, resource: &ResourceRef) -> Markup {
+    fn skipping(&self, resource: &ResourceRef) -> Html {
         let (label, dialog) =
             if self.run.spec.skip.contains(resource) { ("Stop skipping", "unskip") } else { ("Skip", "skip") };
         let href = here(self.call, &[("dialog", dialog), ("of", &resource.name), ("in", &resource.namespace)]);
         html! { @if !self.run.is_terminal() { (Opener { label, href, style: "quiet", picture: None }.show(&self.skip)) } }
     }
 
-    fn failures(&self) -> Markup {
+    fn failures(&self) -> Html {
         let failures = self.run.status.as_ref().map_or(&[][..], |status| &status.failures);
         html! { @if !failures.is_empty() {
             (card("Failures", &failures.len().to_string(), &html! { ul.items { @for failure in failures {
@@ -291,7 +291,7 @@ impl Shown<'_> {
     }
 
     /// Shows when the first open group with windows may start resources, as a week of days that begin now.
-    fn window(&self) -> Markup {
+    fn window(&self) -> Html {
         let open = self.progress.iter().skip(self.current().unwrap_or(usize::MAX));
         let Some(group) = open.into_iter().find(|it| !it.group.resource_upgrade_windows.is_empty()) else {
             return html! {};
@@ -326,7 +326,7 @@ impl Shown<'_> {
     }
 }
 
-fn group_state(status: &GroupStatus, is_current: bool, progress: Option<&GroupProgress>, now: Timestamp) -> Markup {
+fn group_state(status: &GroupStatus, is_current: bool, progress: Option<&GroupProgress>, now: Timestamp) -> Html {
     let failed = usize::try_from(status.failed).unwrap_or(0);
     html! {
         @if let Some(finished) = &status.finished_at { "Closed at " (at(finished.0)) "." }

@@ -3,7 +3,7 @@
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::types::pipeline::{Conditions, EndReason, HistoryEntry, Serving, condition_type};
 use konfidence_sdk_application::services::Origins;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::gates::{QUEUE, marks, next_preparation, preparation_link, queued};
 use super::parts::{
@@ -87,7 +87,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     Ok(Page::object(call, "Servings", &explanation, main).with(dialog))
 }
 
-fn clusters(serving: &Serving) -> Markup {
+fn clusters(serving: &Serving) -> Html {
     let targets = serving.status.as_ref().map_or(&[][..], |status| &status.targets);
     let counts = serving.status.as_ref().and_then(|status| status.clusters.as_ref());
     let Some(counts) = counts.filter(|counts| counts.healthy > 0 || !targets.is_empty()) else {
@@ -111,7 +111,7 @@ fn clusters(serving: &Serving) -> Markup {
     } }
 }
 
-fn history(project: &str, entries: &[HistoryEntry], marks: &Marks) -> Markup {
+fn history(project: &str, entries: &[HistoryEntry], marks: &Marks) -> Html {
     if entries.is_empty() {
         return nothing("Nothing has been deployed yet.");
     }

@@ -9,7 +9,7 @@ use konfidence_sdk::project::versions::{StageState, Versions};
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use konfidence_sdk_application::services::Origins;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::flow_parts::flows_at;
 use super::icons::icon;
@@ -42,7 +42,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
     Ok(Page::list("Stages", main))
 }
 
-fn tile(call: &Call, landscape: &str, stage: &Stage, wording: Option<&Wording>) -> Markup {
+fn tile(call: &Call, landscape: &str, stage: &Stage, wording: Option<&Wording>) -> Html {
     let ((look, text), vector) = (stage_state(stage, call.now()), StageState::leading_vector(stage));
     html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
         span.row { span.row.dim { (icon("stage")) } b { (ends(&stage.name_any())) } }
@@ -60,7 +60,7 @@ fn history_alone(call: &Call, history: &StageHistory) -> Page {
 }
 
 /// Shows the active vector, and above it those that may answer unless that is the same (D96).
-fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
+fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Html {
     let active = stage.active();
     let answering = stage.answering();
     let is_edited = StageState::of(stage).awaits_adoption();
@@ -88,7 +88,7 @@ fn headlines(explanation: &Fact) -> Vec<&Fact> {
     said
 }
 
-async fn actions(call: &Call, stage: &Stage, gates: Option<&StageGates>) -> Answer<Markup> {
+async fn actions(call: &Call, stage: &Stage, gates: Option<&StageGates>) -> Answer<Html> {
     let can = async |operation| stage_dialogs::action(call, operation).can(call).await;
     let freeze =
         if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze(false)).await?) } else { None };

@@ -4,7 +4,7 @@ use konfidence_sdk::Timestamp;
 use konfidence_sdk::project::versions::{StageState, State, Versions};
 use konfidence_sdk::types::delivery::ActiveVector;
 use konfidence_sdk::types::{Stage, VectorTemplate, condition, condition_type};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED};
 use super::text::{ends, since};
@@ -21,7 +21,7 @@ pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
 }
 
 /// Returns the state of a Stage in a few words.
-pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
+pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Html) {
     let (look, word) = stage_look(stage);
     let active = stage.active().filter(|_| look == DONE);
     let shown = StageState::leading_vector(stage);
@@ -42,7 +42,7 @@ fn version(vector: &str) -> String {
 }
 
 /// Shows a vector in a list of several applications: its version, and below it the rest.
-pub(super) fn version_of(vector: &str) -> Markup {
+pub(super) fn version_of(vector: &str) -> Html {
     html! { @match konfidence_sdk_core::promotion::split_vector(vector) {
         _ if Versions::in_name(vector).is_some() => code.strong title=(vector) { (version(vector)) },
         Some((component, version)) => { code.strong { (version) } code.small title=(component) { (ends(component)) } },
@@ -71,7 +71,7 @@ pub(super) fn template_look(template: &VectorTemplate) -> (Look, &'static str) {
 }
 
 /// Returns the state of a template in a few words.
-pub(super) fn template_state(template: &VectorTemplate) -> (Look, Markup) {
+pub(super) fn template_state(template: &VectorTemplate) -> (Look, Html) {
     let (look, word) = template_look(template);
     (look, html! { (word) })
 }

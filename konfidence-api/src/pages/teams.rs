@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::types::Stage;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::parts::tabs;
 use crate::read::Call;
@@ -30,7 +30,7 @@ impl Teams {
     }
 
     /// Shows the choice, if there are teams.
-    pub(super) fn choice(&self, call: &Call) -> Markup {
+    pub(super) fn choice(&self, call: &Call) -> Html {
         let names: BTreeSet<_> = self.0.keys().map(String::as_str).chain(self.chosen(call).map(|it| it.0)).collect();
         let options = names.iter().map(|name| (*name, html! { (name) }));
         let options: Vec<_> = [("", html! { "All teams" })].into_iter().chain(options).collect();

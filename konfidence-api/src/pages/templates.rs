@@ -2,7 +2,7 @@
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::types::{Changes, SourceRef, VectorTemplate};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::dialog::{Dialog, effects};
 use super::differences::{change_table, short};
@@ -129,7 +129,7 @@ async fn dialog(call: &Call, template: &VectorTemplate) -> Answer<Option<Dialog>
     dialog.sending(call, label, &Action::new(operation, &call.project, &call.name), seen).await.map(Some)
 }
 
-fn last_changes(changes: &Changes) -> Markup {
+fn last_changes(changes: &Changes) -> Html {
     let aside = format!("{} added, {} changed, {} removed", changes.added, changes.changed, changes.removed);
     let entries = changes.entries.iter().map(|entry| (&*entry.name, entry.from.as_deref(), entry.to.as_deref()));
     card(

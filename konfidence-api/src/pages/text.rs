@@ -8,7 +8,7 @@ use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::text::OneLine;
 use konfidence_sdk_core::promotion::split_vector;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// Number of colours that mark vectors.
 const COLOURS: usize = 8;
@@ -40,7 +40,7 @@ pub(super) fn capital(text: &str) -> String {
 }
 
 /// Shows a message as a sentence, with its times in the browser's zone and its commands as code.
-pub(super) fn sentence(text: &str) -> Markup {
+pub(super) fn sentence(text: &str) -> Html {
     let text = capital(text);
     let parts: Vec<_> = text.split('`').collect();
     // A vector or a name may have backquotes too, but no space between them.
@@ -53,7 +53,7 @@ pub(super) fn sentence(text: &str) -> Markup {
     } }
 }
 
-fn words(text: &str) -> Markup {
+fn words(text: &str) -> Html {
     let pieces = text.split_inclusive(' ').map(|piece| {
         let word = piece.trim_end_matches([' ', ',', ';', ':', '.', ')']);
         // The SDK abbreviates a revision to twelve digits, and the rest of a page to seven.
@@ -71,7 +71,7 @@ fn words(text: &str) -> Markup {
 }
 
 /// Quotes what a user has written, with its line breaks.
-pub(super) fn quoted(text: &str) -> Markup {
+pub(super) fn quoted(text: &str) -> Html {
     let lines = text.trim().lines().filter(|line| !line.trim().is_empty());
     html! { q { @for (number, line) in lines.enumerate() { @if number > 0 { br; } (line) } } }
 }
@@ -91,17 +91,17 @@ pub(super) fn listed(names: &[String]) -> String {
 }
 
 /// Shows an instant. The script replaces the text, here and below.
-pub(super) fn at(time: Timestamp) -> Markup {
+pub(super) fn at(time: Timestamp) -> Html {
     html! { time datetime=(format!("{time:.3}")) data-as="at" { (time.strftime("%Y-%m-%d %H:%M UTC").to_string()) } }
 }
 
 /// Shows the time that has passed since `time`, such as `14 min`.
-pub(super) fn since(time: Timestamp, now: Timestamp) -> Markup {
+pub(super) fn since(time: Timestamp, now: Timestamp) -> Html {
     html! { time datetime=(format!("{time:.3}")) data-as="since" { (span(now.duration_since(time).as_secs())) } }
 }
 
 /// Counts down to `time` on the server's clock.
-pub(super) fn countdown(time: Timestamp, now: Timestamp) -> Markup {
+pub(super) fn countdown(time: Timestamp, now: Timestamp) -> Html {
     html! { time datetime=(format!("{time:.3}")) data-as="left" { (span(time.duration_since(now).as_secs())) } }
 }
 
@@ -132,7 +132,7 @@ fn colour(vector: &str) -> usize {
 }
 
 /// Shows a name that loses its beginning where it does not fit, because long names differ at their ends.
-pub(super) fn ends(name: &str) -> Markup {
+pub(super) fn ends(name: &str) -> Html {
     html! { @if name.len() > 18 { span.ends title=(name) { bdi dir="ltr" { (name) } } } @else { (name) } }
 }
 
@@ -157,7 +157,7 @@ impl Marks {
 
     /// Shows a vector. Its version stands for it only if the rest is that of the source's vector: the same version of
     /// another component must not look like the expected one.
-    pub(super) fn vector(&self, vector: &str) -> Markup {
+    pub(super) fn vector(&self, vector: &str) -> Html {
         if vector.is_empty() {
             return html! { span.dim { "No vector" } };
         }
@@ -183,13 +183,13 @@ impl Marks {
 }
 
 /// Shows a whole reference, with its version in bold.
-pub(super) fn reference(vector: &str) -> Markup {
+pub(super) fn reference(vector: &str) -> Html {
     let version = split_vector(vector).map_or("", |(_, version)| version);
     html! { p.reference { code { (path(&vector[..vector.len() - version.len()])) b { (version) } } } }
 }
 
 /// Shows a path that wraps after its slashes.
-pub(super) fn path(text: &str) -> Markup {
+pub(super) fn path(text: &str) -> Html {
     html! { @for element in text.split_inclusive('/') { (element) wbr; } }
 }
 

@@ -6,10 +6,10 @@ use konfidence_sdk::project::versions::Versions;
 use konfidence_sdk::types::history::{Release, StageHistory};
 use konfidence_sdk_application::services::Origins;
 use konfidence_sdk_history::{self as history, totals};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::links::{vector_link, vector_page};
-use super::parts::{BLOCKED, DONE, FAILED, Look, NOTE, card, paged};
+use super::parts::{BLOCKED, DONE, FAILED, Look, NOTE, card, is_blank, paged};
 use super::text::{Marks, at, listed, quoted, span};
 use crate::read::Call;
 
@@ -31,10 +31,10 @@ pub(super) fn outcome(releases: &[Release], index: usize) -> (Look, &'static str
 pub(super) fn item(
     releases: &[Release],
     index: usize,
-    name: &Markup,
+    name: &Html,
     origins: &Origins,
     wording: Option<&Wording>,
-) -> Markup {
+) -> Html {
     let (release, (look, word)) = (&releases[index], outcome(releases, index));
     let (reason, comments) = history::written(release);
     look.item(&html! {
@@ -61,7 +61,7 @@ pub(super) fn item(
     })
 }
 
-pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wording: Option<&Wording>) -> Markup {
+pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wording: Option<&Wording>) -> Html {
     let releases = &history.spec.releases;
     let (sums, marks) = (
         totals(releases, call.now().saturating_sub(MONTH).unwrap_or_default()),
@@ -90,7 +90,7 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wordi
             @if !history.spec.lifts.is_empty() { ol.items aria-label="Lifted policies" { @for lift in history.spec.lifts.iter().take(MAX_LIFTS) {
                 (BLOCKED.item(&html! { p { (lift) @if let Some(time) = &lift.time { " " span.dim { (at(time.0)) } } } }))
             } } }
-            @if !pager.0.is_empty() { footer { (pager) } }
+            @if !is_blank(&pager) { footer { (pager) } }
         },
     )
 }

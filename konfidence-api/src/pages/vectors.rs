@@ -9,7 +9,7 @@ use konfidence_sdk::registry::vector::{Component, Content};
 use konfidence_sdk::types::history::Release;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
 use konfidence_sdk_core::promotion::{is_version, split_vector};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Page;
 use super::differences::Differences;
@@ -31,7 +31,7 @@ pub(super) fn content(call: &Call, vector: &str) -> Result<Arc<Content>, String>
 }
 
 /// Shows the version of a component, and the commit that it names.
-pub(super) fn component(call: &Call, vector: &str, component: &Component) -> Markup {
+pub(super) fn component(call: &Call, vector: &str, component: &Component) -> Html {
     let commit = call.service.registries.commit(call, vector, component);
     html! {
         code { (ends(&component.version)) }
@@ -47,12 +47,12 @@ pub(super) fn versions(call: &Call, vector: &str) -> Result<Versions, String> {
     Versions::in_name(vector).map_or_else(|| Ok(Versions::in_content(&*content(call, vector)?)), Ok)
 }
 
-pub(super) fn versions_card(aside: &str, versions: &Versions) -> Markup {
+pub(super) fn versions_card(aside: &str, versions: &Versions) -> Html {
     let rows = html! { @for (name, version) in versions.iter() { tr data-key=(name) { td { b { (ends(name)) } } td { code { (version) } } } } };
     card("Components", aside, &table("Components", &["Component", "Version"], &rows))
 }
 
-pub(super) fn components(call: &Call, vector: &str) -> Markup {
+pub(super) fn components(call: &Call, vector: &str) -> Html {
     if let Some(versions) = Versions::in_name(vector) {
         return versions_card("", &versions);
     }
@@ -78,7 +78,7 @@ pub(super) fn components(call: &Call, vector: &str) -> Markup {
 }
 
 /// Lists the Stages that have or had a vector. Older releases cost a request for each Stage, so the user asks for them.
-async fn places(call: &Call, stages: &[PlacedStage], vector: &str) -> Answer<Markup> {
+async fn places(call: &Call, stages: &[PlacedStage], vector: &str) -> Answer<Html> {
     let (mut places, mut has_older) = (Vec::new(), false);
     let mut reads_left = if call.parameter("older").is_empty() { 0 } else { MAX_LISTED };
     for placed in stages {
@@ -115,7 +115,7 @@ fn place(
     PlacedStage { landscape, stage }: &PlacedStage,
     releases: &[Release],
     vector: &str,
-) -> Option<Markup> {
+) -> Option<Html> {
     let recorded = releases.iter().position(|release| release.vector == vector);
     let (look, word) = match recorded {
         _ if serving_vector(stage) == vector || stage.answering().contains(&vector) => (DONE, "Is here"),

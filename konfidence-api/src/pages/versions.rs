@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::layout::columns;
 use super::links::{end_link, vector_link};
@@ -76,7 +76,7 @@ fn in_order<'a>(flows: &[&'a Flow]) -> Vec<Column<'a>> {
     ordered.into_iter().filter_map(column).collect()
 }
 
-fn table(call: &Call, name: &str, all: &[Column<'_>], may_read: bool) -> Markup {
+fn table(call: &Call, name: &str, all: &[Column<'_>], may_read: bool) -> Html {
     let served: Vec<_> = all.iter().map(|column| serving_vector(column.stage)).collect();
     let read: Vec<_> =
         served.iter().map(|vector| (may_read && !vector.is_empty()).then(|| vectors::content(call, vector))).collect();
