@@ -359,6 +359,7 @@ impl SetupHost for Interrupted<'_> {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn v158_no_version_slips_through_an_interrupted_move() {
     // One team has its rule in the target and the other in a policy, so a mix of the two would have none.
     let (asks, soaks) = (team("asks", "cart", ""), team("soaks", "cart", "approval: false, soak: 100h"));

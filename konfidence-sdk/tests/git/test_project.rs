@@ -29,6 +29,7 @@ fn prod_after(shop: &TestProject, minutes: u64) -> String {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn each_applier_releases_a_version_and_shows_its_crash() {
     let cases = [
         ("", TAG.to_owned()),

@@ -146,6 +146,7 @@ impl Team {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn v109_only_a_version_that_passes_its_analysis_goes_on() {
     for tool in [flagger, flagger_with_daemon_set, rollout, rollout_with_reference] {
         story(|team| {

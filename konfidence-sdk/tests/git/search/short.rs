@@ -88,6 +88,7 @@ fn v47_consent_does_not_cover_a_further_revert() {
 }
 
 #[test]
+#[ignore = "slow, so `cargo xtask test` runs it"]
 fn v48_a_gate_that_is_added_later_holds_a_waiting_version() {
     for start in ["prod waits for a merge", "prod waits for a freeze", "prod waits for CI"] {
         let in_prod = |world: &World| {
