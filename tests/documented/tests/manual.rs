@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::StreamExt;
 use konfidence_apiserver::ApiServer;
 use konfidence_kube::access::{Access, Choice};
 use konfidence_kube::process::{Controller, Process};
@@ -13,20 +14,23 @@ use konfidence_sdk::delivery::{self, Delivery};
 use konfidence_sdk::git::{Git, NewApps};
 use konfidence_sdk::kernel::{self, Background, KindTable, KindUse, Reader, Runner};
 use konfidence_sdk::project::operations::{PushHost, PushRequest};
-use konfidence_sdk::project::{Place, Project, ProjectError, Request, SetupRequest, TeardownHost};
+use konfidence_sdk::project::versions::StageChange;
+use konfidence_sdk::project::{Place, Project, ProjectError, Request, SetupRequest, TeardownHost, TestProject};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::registry::{self, Credential, MemoryRegistry, vector};
 use konfidence_sdk::sim::{self, Scenario, SimStep, Survey};
-use konfidence_sdk::store::{FaultyStore, Key, MemoryStore, ObjectStore, RecordingStore, Strict, conformance};
+use konfidence_sdk::store::{self, FaultyStore, Key, MemoryStore, ObjectStore, RecordingStore, Strict, conformance};
 use konfidence_sdk::text::OneLine;
 use konfidence_sdk::upgrade::{UpgradeRefusal, UpgradeSettings, Upgrades};
 use konfidence_sdk::{Timestamp, Value, json};
 use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotionConfig, VectorPromotionConfigSpec};
 #[expect(unused_imports, reason = "the manual gives only their names")]
 use {
+    konfidence_git::GitProgram,
     konfidence_registry::{CloudProvider, DockerLogin, HelmProgram, RustCrypto},
     konfidence_sdk::application::{chart, preflight, setup},
     konfidence_sdk::async_trait,
+    konfidence_sdk::project::ProjectOverlay,
     konfidence_sdk::sim::{FaultProfile, Plug, kratix::Kratix, upgrade::Fleet},
     konfidence_sdk::store::StaleStore,
     konfidence_types::extension,
@@ -58,6 +62,36 @@ async fn act_for_a_user(client: kube::Client, now: Timestamp) -> Done {
     shop.roll_back(Place { landscape: "eu", name: "prod" }, None, &anna).await?;
     shop.abort(Place { landscape: "eu", name: "prod" }, &anna).await?;
     shop.retry_stage(Place { landscape: "eu", name: "prod" }, &anna).await?;
+    Ok(())
+}
+
+/// docs/embedding.md, the further rows of the table of methods.
+async fn gates_and_flows(shop: &Project<MemoryStore>, prod: Place<'_>) -> Done {
+    let anna = Request::by("anna").in_groups(["leads"]).comment("an outage").lasting("1h".parse()?);
+    Project::list(shop.store()).await?;
+    let _ = shop.status().await?.gates("to-prod-1").iter().map(|gate| &gate.votes);
+    let _: Option<Result<StageChange, _>> = shop.changes().await?.next().await;
+    shop.pause_rollout(prod, &anna).await?;
+    shop.continue_rollout(prod, None, &anna).await?;
+    let _ = shop.freeze(prod, &anna).await?.warnings;
+    shop.unfreeze(prod, &anna).await?;
+    shop.freeze_landscape("prod", &anna).await?;
+    shop.unfreeze_landscape("prod", &anna).await?;
+    shop.lift("holidays", &anna).await?;
+    shop.override_gates(prod, Some("to-prod-1"), &["soak"], &anna).await?;
+    shop.override_version(prod, &["soak"], &anna).await?;
+    shop.report(prod, "e2e", "1.4.0", true, &anna).await?;
+    shop.suspend("to-prod", &anna).await?;
+    shop.resume("to-prod", &anna).await?;
+    if let Err(ProjectError::ConsentRequired { .. }) = shop.release("to-prod", &anna).await {}
+    Ok(())
+}
+
+/// docs/embedding.md, "Test your program".
+async fn test_your_program(shop: &TestProject, prod: Place<'_>) -> Done {
+    shop.answer_checks(|_| Err("no answer".into()));
+    shop.crash(prod, "v2").await?;
+    let _ = (shop.git(), store::narrowed::<Stage>(&json!({})));
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! Projects with `apps` as an earlier release has left them. One has an open pull request, a hotfix and a failed version.
-//! The other has checks, and a rollback that waits for its merge with an override of a freeze.
+//! Another has checks, and a rollback that waits for its merge with an override of a freeze. A third has two teams, a release
+//! that is being watched, and one that waits for a member's approval.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use super::world::{Saved, World};
 
 const APPS: &str = "apps.json.gz";
 const ROLLBACK: &str = "rollback.json.gz";
+const TEAMS: &str = "teams.json.gz";
 
 fn releases() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/data")
@@ -42,7 +44,7 @@ const RECORDED: &str = "1.3.0 failed | 1.2.0 | 1.1.1 hotfix → 1.2.0 waits for 
 fn record_a_project_with_apps() {
     let world = World::restore(Start::named("prod waits for a merge").world());
     world.run(|running| {
-        for event in [Merge, Hotfix, Release, Approve, ReleaseFailingHook] {
+        for event in [Merge, Hotfix, Release, Consent, ReleaseFailingHook] {
             assert!(running.apply(event).unwrap(), "{event:?}");
             running.settle().unwrap();
         }
@@ -119,6 +121,37 @@ fn an_override_of_a_release_expires() {
         assert_eq!(world.host.green_pull_requests().len(), 1);
         world.play(&[PassDay]);
         assert_eq!(world.host.green_pull_requests().len(), 0);
+    }
+}
+
+const WATCHED: &str = "1.2.0 | 1.1.0 → 1.2.0 waits for approval";
+
+#[test]
+#[ignore = "tests/released/README.md has the command, which records a release"]
+fn record_a_project_with_teams() {
+    let world = World::restore(Start::named("a team's release waits for a member").world());
+    assert_eq!(world.row(), WATCHED);
+    record(&world, TEAMS);
+}
+
+#[test]
+fn a_team_of_a_release_keeps_its_approvers() {
+    for world in recorded(TEAMS) {
+        let head = world.host.main();
+        world.run(|running| running.settle().unwrap());
+        assert_eq!(world.row(), WATCHED);
+        world.play(&[OutsiderApproves]);
+        assert_eq!(world.host.main(), head);
+        world.play(&[Approve]);
+        assert_eq!(world.row(), "1.2.0 | 1.2.0");
+    }
+}
+
+#[test]
+fn a_watch_of_a_release_goes_on() {
+    for world in recorded(TEAMS) {
+        world.play(&[CrashProd]);
+        assert_eq!(world.facts().present("prod").version, "1.0.0", "{}", world.told());
     }
 }
 

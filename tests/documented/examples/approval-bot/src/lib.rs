@@ -18,7 +18,8 @@ pub async fn approve_harmless(
     let table = project.versions().await?.unwrap_or_default();
     let mut approved = Vec::new();
     for review in table.decisions.into_iter().filter(|review| review.stage == stage && is_harmless(review)) {
-        match project.approve_version(Place { landscape: stage, name: &review.app }, &review.version, &request).await {
+        let place = Place { landscape: stage, name: &review.app };
+        match project.approve_version(place, &review.version, &request).await {
             Ok(_) => approved.push(review.title),
             // Something has changed since the review was read, or needs a person's consent. The next run looks again.
             Err(

@@ -1,55 +1,83 @@
-//! The bot with the store and git in memory, and with a store that fails.
-
-mod shop;
+//! The bot with a whole project in memory, with a review alone, and with a store that fails.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::executor::block_on;
-use konfidence_sdk::project::{Place, Project, ProjectError, ProjectOverlay};
+use konfidence_sdk::json;
+use konfidence_sdk::project::{Place, Project, ProjectError, ProjectOverlay, TestProject};
 use konfidence_sdk::store::{MockObjectStore, ObjectRef, StoreError};
 
-use self::shop::Shop;
 use super::{approve_harmless, is_harmless};
 
-#[test]
-fn a_version_is_approved_once_prod_has_its_configuration() {
-    let shop = Shop::new();
-    shop.commit("dev", "tag: v2\nqueue: orders");
-    assert!(block_on(approve_harmless(&shop.project, "prod")).unwrap().is_empty());
+const FILE: &str = "
+project: shop
+git: {url: 'https://git.example/shop'}
+stages: {dev: {}, prod: {}}
+apps: [{fields: [{file: '{app}/{stage}.yaml', path: tag}]}]
+";
 
-    shop.commit("prod", "tag: v1\nqueue: sales");
-    assert_eq!(block_on(approve_harmless(&shop.project, "prod")).unwrap(), ["cart v1 → v2"]);
-    shop.wait();
-    assert_eq!(shop.values("prod"), "tag: v2\nqueue: sales");
+#[test]
+fn a_version_without_warnings_reaches_prod() -> Result<(), ProjectError> {
+    block_on(async {
+        let [dev, prod] = ["dev", "prod"].map(|landscape| Place { landscape, name: "cart" });
+        let shop = TestProject::new(FILE, &[("cart/dev.yaml", "tag: v1"), ("cart/prod.yaml", "tag: v1")]).await?;
+        shop.commit(dev, "v2").await?;
+        shop.advance(Duration::from_mins(5)).await?;
+        assert_eq!(approve_harmless(shop.project(), "prod").await?, ["cart v1 → v2"]);
+        shop.advance(Duration::from_mins(1)).await?;
+        assert_eq!(shop.version(prod).await?, "v2");
+        Ok(())
+    })
+}
+
+/// Returns a project in which dev has had these values for five minutes.
+async fn shop_with(values: &str) -> Result<TestProject, ProjectError> {
+    let shop = TestProject::new(FILE, &[("cart/dev.yaml", "tag: v1"), ("cart/prod.yaml", "tag: v1")]).await?;
+    shop.git().commit("main", "cart/dev.yaml", values);
+    shop.advance(Duration::from_mins(5)).await?;
+    Ok(shop)
+}
+
+#[test]
+fn a_version_is_approved_once_prod_has_its_configuration() -> Result<(), ProjectError> {
+    block_on(async {
+        let shop = shop_with("tag: v2\nqueue: orders").await?;
+        assert!(approve_harmless(shop.project(), "prod").await?.is_empty());
+
+        shop.git().commit("main", "cart/prod.yaml", "tag: v1\nqueue: sales");
+        shop.advance(Duration::from_mins(1)).await?;
+        assert_eq!(approve_harmless(shop.project(), "prod").await?, ["cart v1 → v2"]);
+        Ok(())
+    })
 }
 
 #[test]
 fn the_bot_waits_for_the_whole_comparison() {
-    let shop = Shop::new();
-    shop.commit("dev", "tag: v2");
-    let mut review = block_on(shop.project.candidate(Place { landscape: "prod", name: "cart" }, "v2")).unwrap();
-    review.configuration.as_mut().unwrap().is_complete = false;
-    assert!(!is_harmless(&review));
-    review.configuration = None;
-    assert!(!is_harmless(&review));
+    let accepts = |review| is_harmless(&serde_json::from_value(review).unwrap());
+    assert!(accepts(json!({"configuration": {"isComplete": true}})));
+    assert!(!accepts(json!({"configuration": {"isComplete": false}})));
+    assert!(!accepts(json!({})));
 }
 
 #[test]
-fn nothing_is_approved_while_a_guard_cannot_read() {
-    let shop = Shop::new();
-    shop.commit("dev", "tag: v2");
-    let mut targets = MockObjectStore::new();
-    let outage = || StoreError::Unavailable {
-        object: ObjectRef::default(),
-        message: "no route".into(),
-        outage: true,
-        source: None,
-    };
-    targets.expect_get().returning(move |_| Err(outage()));
-    let failing = Project::open(Arc::new(ProjectOverlay::over(shop.project.store().clone()).targets(targets)), "shop");
+fn nothing_is_approved_while_a_guard_cannot_read() -> Result<(), ProjectError> {
+    block_on(async {
+        let shop = shop_with("tag: v2").await?;
+        let mut targets = MockObjectStore::new();
+        let outage = || StoreError::Unavailable {
+            object: ObjectRef::default(),
+            message: "no route".into(),
+            outage: true,
+            source: None,
+        };
+        targets.expect_get().returning(move |_| Err(outage()));
+        let store = ProjectOverlay::over(shop.project().store().clone()).targets(targets);
 
-    let result = block_on(approve_harmless(&failing, "prod"));
-    assert!(matches!(result, Err(ProjectError::Store(StoreError::Unavailable { .. }))));
-    shop.wait();
-    assert_eq!(shop.values("prod"), "tag: v1");
+        let result = approve_harmless(&Project::open(Arc::new(store), "shop"), "prod").await;
+        assert!(matches!(result, Err(ProjectError::Store(StoreError::Unavailable { .. }))));
+        shop.advance(Duration::from_mins(1)).await?;
+        assert_eq!(shop.version(Place { landscape: "prod", name: "cart" }).await?, "v1");
+        Ok(())
+    })
 }

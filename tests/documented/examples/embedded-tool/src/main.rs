@@ -26,19 +26,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
         bakery.approve("to-prod-2", &Request::by("anna").reviewed("1.5.0")).await?;
         controller.run_until_idle().await?;
-        assert_eq!(
-            bakery.vector(Place { landscape: "eu", name: "prod" }).await?.as_deref(),
-            Some("registry.example/bakery//menu:1.5.0")
-        );
+        let prod = Place { landscape: "eu", name: "prod" };
+        assert_eq!(bakery.vector(prod).await?.as_deref(), Some("registry.example/bakery//menu:1.5.0"));
 
         // The older one is superseded, so a late approval cannot take prod back.
         let late = bakery.approve("to-prod-1", &Request::by("ben")).await;
         assert!(matches!(late, Err(ProjectError::Promotion(Refusal::Superseded { .. }))));
 
-        println!(
-            "prod has the vector {}",
-            bakery.vector(Place { landscape: "eu", name: "prod" }).await?.unwrap_or_default()
-        );
+        println!("prod has the vector {}", bakery.vector(prod).await?.unwrap_or_default());
         if let Err(refusal) = late {
             println!("the late approval was refused: {refusal}");
         }
