@@ -28,6 +28,7 @@ mod stand_in;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::{env, fs};
 
 use real_node::{Lifetime, Node};
@@ -244,8 +245,10 @@ fn on_a_node(filters: &[&str]) {
     assert!(!fs::read_to_string("/proc/mounts").unwrap().contains(folder.to_str().unwrap()));
 }
 
+/// Returns a new folder for each node, because the scenarios of one part run side by side in one process.
 fn node_folder() -> PathBuf {
-    env::temp_dir().join(format!("konfidence-node-{}", std::process::id()))
+    static NODES: AtomicU32 = AtomicU32::new(0);
+    env::temp_dir().join(format!("konfidence-node-{}-{}", std::process::id(), NODES.fetch_add(1, Ordering::Relaxed)))
 }
 
 /// Returns the sysctls that a kubelet or a kube-proxy sets when it may, and the machine's cgroups and interfaces.

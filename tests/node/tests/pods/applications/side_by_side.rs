@@ -16,6 +16,7 @@ pub(super) const SPLIT: &str = "echo 'sideBySide: [cart, web]' >>$top/konfidence
 
 /// The front end passes on the answer of a new service, which has an account and a Secret of its own.
 const WITH_REVIEWS: &str = r#"sed -i 's/^sideBySide: ./&reviews, /' $top/konfidence.yaml
+    echo 'plainSecrets: [reviews]' >>$top/konfidence.yaml
     sed 's/name: cart/name: reviews/; s/app: cart/app: reviews/; s/^      containers:/      serviceAccountName: reviews\n&/
         s/^        envFrom:/&\n        - secretRef: {name: reviews}/' cart.yaml >reviews.yaml
     printf -- '---\n%s\n' '{apiVersion: v1, kind: Secret, metadata: {name: reviews}, stringData: {KEY: secret}}' \
