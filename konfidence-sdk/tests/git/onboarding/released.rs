@@ -16,7 +16,7 @@ use konfidence_sdk::project::{Place, Request};
 use konfidence_sdk::store::MemoryStore;
 use konfidence_sdk_core::store::engine::{self, Collection, Engine, Options};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::world::{Team, file, ready, story, story_over};
 use super::{MARKED, auto_join, has};
@@ -93,6 +93,8 @@ fn a_project_with_one_file_of_a_release_goes_on() {
     assert!(!recorded.is_empty(), "the recorded project is missing");
     for mut saved in recorded {
         let clock = ManualClock::new(saved.now);
+        // The set-up stores this key from 0.1.11 on.
+        let lacks_key = !json!(saved.objects).to_string().contains("requireRunningPod");
         let of_kind =
             |kind: &Collection| (kind.resource(), saved.objects.remove(&*kind.resource().plural).unwrap_or_default());
         let resources = collections(&MemoryStore::new()).iter().map(of_kind).collect();
@@ -107,7 +109,8 @@ fn a_project_with_one_file_of_a_release_goes_on() {
                 has(&team.status(), row);
             }
             let plan = team.plan(&settings(), |_| ()).unwrap();
-            has(&plan.findings.into_iter().filter_map(Result::err).collect::<String>(), "lacks `requireRunningPod`");
+            let lacks: String = plan.findings.into_iter().filter_map(Result::err).collect();
+            assert_eq!(lacks.contains("lacks `requireRunningPod`"), lacks_key, "{lacks}");
 
             approve(team, "ben");
             assert_eq!(team.values("cart/prod"), "tag: v2");
