@@ -170,7 +170,9 @@ pub(crate) fn the_account_can_do_nothing_else(it: &Installation) {
         suspend.to_owned(),
         format!("{suspend} --as anyone --as-group system:masters"),
         format!("delete vectorpromotion gated-1 {admin}"),
-        format!("annotate stage test crust=thin -n admin-lab {admin}"),
+        // With the domain `policy`, an abort patches a Stage as its user, but no action deletes one or patches a Landscape.
+        format!("delete stage test -n admin-lab {admin}"),
+        format!("annotate landscape lab crust=thin {admin}"),
     ] {
         let refusal =
             attempt(it.folder.path(), &format!("kubectl --kubeconfig $T/api -n admin {request}")).unwrap_err();
