@@ -122,11 +122,12 @@ END
     done
     approve -m "releases $vector, even if it is down"
     await '^Ready=False.*(crashed|CrashLoopBackOff)' conditions dev
-    while ((SECONDS - began < 240)); do
-        grep -q '^Ready=False' <<<"$(conditions dev)"
-        sleep 3
-    done
-    refuses '' sh -c "git pull -q && grep 'tag: late' prod/values.yaml"
+    # The stage is ready again only with the version that the watch has brought back.
+    ready || ready
+    conditions dev | grep '^Returned=True.*web=v1'
+    while ((SECONDS - began < 240)); do sleep 3; done
+    git pull -q --rebase
+    [ -z "$(git log --oneline -S 'tag: late' prod)" ]
     step "a good release then goes from dev to prod"
     konfidence push --image web=v2 --image cart=v2 --image migrate=v2 --wait
     approve
