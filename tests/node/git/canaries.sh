@@ -36,8 +36,10 @@ application() {
   selector: {matchLabels: {app: web}}, workloadRef: {apiVersion: apps/v1, kind: Deployment, name: web}}}"
         ;;
     esac
+    # Otherwise Flux would reset the selector every minute, and an old pod could pass the analysis.
     echo "---
-{apiVersion: v1, kind: Service, metadata: {name: web-canary}, spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}}
+{apiVersion: v1, kind: Service, metadata: {name: web-canary, annotations: {kustomize.toolkit.fluxcd.io/ssa: IfNotPresent}},
+  spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}}
 ---
 {apiVersion: argoproj.io/v1alpha1, kind: AnalysisTemplate, metadata: {name: good}, spec: {metrics: [{name: good,
   successCondition: result == true, provider: {web: {url: '$url', jsonPath: '{\$.good}'}}}]}}"
