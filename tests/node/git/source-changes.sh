@@ -29,7 +29,8 @@ gates() {
     api GET "repos/team/$project/commits/$(open_request | cut -d ' ' -f 2)/status" |
         jq -r '.statuses[]? | select(.context == "konfidence/gates") | "\(.status): \(.description)"'
 }
-proposed() { await " $tag\b" open_request; await '^success' gates; }
+# A version runs for two minutes in each stage, so one wait would not cover both.
+proposed() { runs staging "$tag"; await " $tag\b" open_request; await '^success' gates; }
 merge_into_prod() { merge "$(open_request | cut -d ' ' -f 1)" squash; runs prod "$tag"; }
 prod_has() { api GET "repos/team/$project/raw/apps/web/prod/kustomization.yaml" | grep -x "  newTag: $1"; }
 
@@ -88,7 +89,6 @@ runs staging v3
 step "$project: a revert in dev closes the pull request of a version that staging has"
 release v4
 proposed
-runs staging v4
 git pull -q --rebase
 git revert --no-commit "$(git log -1 --format=%H -- apps/web/dev)"
 message='revert web in dev' publish
