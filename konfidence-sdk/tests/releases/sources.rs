@@ -1,14 +1,17 @@
 //! Random worlds in which prod follows test, whose vectors fail. The judge reads no status, only what the world itself has done.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use futures::FutureExt;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::project::{Place, Project, Request};
+use konfidence_sdk::project::{Place, Project, ProjectOverlay, Request};
+use konfidence_sdk::store::{MockObjectStore, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
 use konfidence_sdk_sim::internal::Random;
-use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{DeploymentTarget, EndpointSlice, VectorDeployment};
+use konfidence_types::{Landscape, VectorTemplate};
 
 use super::world::*;
 
@@ -183,4 +186,27 @@ fn only_a_return_is_promoted_by_hand_from_an_unverified_template() {
     let promote = |version| block_on(world.promotions.promote(&world.key("test"), &vector(version), "anna"));
     assert_has(&promote(3).unwrap_err(), "nothing has verified its vector");
     promote(1).unwrap();
+}
+
+#[test]
+fn r110_an_approver_needs_no_role_in_the_landscape_of_a_later_stage() {
+    let mut world = World::new();
+    world.write::<Landscape>("us", yaml("spec: {}, status: {namespace: bakery-us}"));
+    let stage = |landscape, name| json!({"kind": "Stage", "landscape": landscape, "name": name});
+    for (name, source, target) in [("onward", "test", stage("eu", "prod")), ("abroad", "prod", stage("us", "edge"))] {
+        let spec = json!({"source": stage("eu", source), "target": target, "requireApproval": true});
+        world.write::<VectorPromotionConfig>(name, json!({"spec": spec}));
+    }
+    world.publish("test", 1);
+    world.wait(HOUR);
+
+    let (mut namespaces, store) = (MockObjectStore::new(), world.store.clone());
+    let denial = || StoreError::Forbidden { object: ObjectRef::default(), message: "no role".into() };
+    namespaces.expect_get().withf(|key| key.name() == "bakery-us").times(1..).returning(move |_| Err(denial()));
+    namespaces.expect_get().returning(move |key| store.get(key).now_or_never().unwrap());
+    let project = Project::open(Arc::new(ProjectOverlay::over(world.store.clone()).namespaces(namespaces)), "bakery");
+    let project = project.with_clock(Arc::new(world.clock.clone()));
+    block_on(project.approve(&world.newest().metadata.name.unwrap(), &Request::by("anna"))).unwrap();
+    world.wait(1);
+    assert_eq!(version_of(&world.get::<Stage>("prod")), Some(1));
 }

@@ -192,10 +192,13 @@ where
     }
     let mut stages = Vec::new();
     for (landscape, name) in linked {
-        let Some(namespace) = namespace_of(&read, project, landscape).await? else { continue };
-        match read.get(&Key::<Stage>::new(&namespace, name)).await {
+        let stage = async {
+            let Some(namespace) = namespace_of(&read, project, landscape).await? else { return Ok(None) };
+            Ok(read.get(&Key::<Stage>::new(&namespace, name)).await?.present().cloned())
+        };
+        match stage.await {
             Err(StoreError::Forbidden { .. }) => {}
-            seen => stages.extend(seen?.present().map(|stage| (format!("{landscape}/{name}"), stage.clone()))),
+            stage => stages.extend(stage?.map(|stage| (format!("{landscape}/{name}"), stage))),
         }
     }
     Ok(stages)
