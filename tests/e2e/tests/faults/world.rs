@@ -59,11 +59,14 @@ pub(crate) fn executes(call: &Call) -> bool {
 
 /// Merges `patch` into the object or into its status, whatever its version.
 pub(crate) async fn merge<K: Object>(client: &Client, object: &K, patch: Value) -> kube::Result<Value> {
-    let part = if patch["status"].is_null() { "" } else { "/status" };
     let request = Request::new(K::url_path(&(), object.namespace().as_deref()));
-    client
-        .request(request.patch(&(object.name_any() + part), &PatchParams::default(), &Patch::Merge(patch)).unwrap())
-        .await
+    let (name, parameters) = (object.name_any(), PatchParams::default());
+    let request = if patch["status"].is_null() {
+        request.patch(&name, &parameters, &Patch::Merge(patch))
+    } else {
+        request.patch_subresource("status", &name, &parameters, &Patch::Merge(patch))
+    };
+    client.request(request.unwrap()).await
 }
 
 impl World {
