@@ -94,13 +94,15 @@ kubectl -n canary-lab apply -f - <<<'---
 {apiVersion: konfidence.cloud/v1alpha1, kind: Stage, metadata: {name: next}, spec: {}}'");
     let next = it.kubectl("get stage next -o jsonpath={.spec.vector}");
     until(&next, ":1.1.0");
-    let bad = it.release(BROKEN, r"sed -i 's/Content-Type/Status: 500 Burnt\\r\\n&/' web.yaml");
+    it.release(BROKEN, r"sed -i 's/Content-Type/Status: 500 Burnt\\r\\n&/' web.yaml");
+    let curl = |header: &str| format!(r#"curl -s -H 'x-konfidence-stage: dev' -H "{header}" http://node:8009/web"#);
+    let explained = "konfidence -n canary-lab explain stage/dev | grep -om1 'x-konfidence-preview: [^`]*'";
+    let shown = until(&format!("header=$({explained}); echo $header; {}", curl("$header")), &format!("web: {BROKEN}"));
+    let preview = curl(shown.lines().next().unwrap());
     let mut browser = browser_on(it.port.into(), BROKEN);
     it.until_status_says("check errors failed at 10% of the traffic");
-    until(
-        &format!("curl -s -H 'x-konfidence-stage: dev' -H 'x-konfidence-preview: {bad}' http://node:8009/web"),
-        "web: 1.1.0",
-    );
+    // The Gateway drops the preview and the cookie together, a moment after the abort.
+    until(&preview, "web: 1.1.0");
     assert_eq!(browser(), "1.1.0");
     clients.until_all_see("1.1.0");
     clients.take();
