@@ -55,3 +55,20 @@ fn extra_variables_and_volumes_reach_the_container() {
     assert_eq!(container["volumeMounts"], json!([{"name": "roots", "mountPath": "/roots"}]));
     assert_eq!(pod["spec"]["volumes"], json!([{"name": "roots", "configMap": {"name": "roots"}}]));
 }
+
+#[test]
+fn the_api_may_patch_a_stage_only_with_the_domain_policy() {
+    if !has(&["helm"]) {
+        return;
+    }
+    for has_policy in [false, true] {
+        let api = "api.enabled=true,api.behindProxy=true,api.publicUrl=https://konfidence.example";
+        let render = format!("helm template deploy/chart --set {api},domains.policy.enabled={has_policy}");
+        let rendered =
+            Shell::new().run(&format!("{render} --kube-version 1.36.0 --show-only templates/api-roles.yaml"));
+        let objects: Vec<Value> = serde_saphyr::from_multiple(&rendered).unwrap();
+        let rules = objects.iter().filter_map(|it| it["rules"].as_array()).flatten();
+        let mut of_stages = rules.filter(|rule| rule["resources"].as_array().unwrap().contains(&json!("stages")));
+        assert_eq!(of_stages.any(|rule| rule["verbs"].to_string().contains("patch")), has_policy);
+    }
+}
