@@ -127,7 +127,8 @@ impl Entry<'_> {
             return Ok(Vec::new());
         }
         let spec = &promotion.spec;
-        let others = deployed::linked_stages(&Reader::cached(&*self.store), self.project, &spec.target).await?;
+        let read = Reader::cached(&*self.store).for_dry_run();
+        let others = deployed::linked_stages(&read, self.project, &spec.target).await?;
         let risk = |statement, names| Risk { statement, names, is_hotfix: false, needs_code: false };
         let failures = deployed::failures(promotion, source, &others).into_iter();
         let mut risks: Vec<_> =

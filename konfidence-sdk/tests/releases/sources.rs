@@ -7,11 +7,12 @@ use futures::FutureExt;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::project::{Place, Project, ProjectOverlay, Request};
-use konfidence_sdk::store::{MockObjectStore, ObjectRef, ObjectStore, StoreError};
+use konfidence_sdk::store::{MockObjectStore, Namespace, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk_core::kernel::ablation::{Ablation, with_ablation};
+use konfidence_sdk_core::promotion::{Inbox, load};
 use konfidence_sdk_sim::internal::Random;
 use konfidence_types::delivery::{DeploymentTarget, EndpointSlice, VectorDeployment};
-use konfidence_types::{Landscape, VectorTemplate};
+use konfidence_types::{Landscape, VectorTemplate, label};
 
 use super::world::*;
 
@@ -188,10 +189,12 @@ fn only_a_return_is_promoted_by_hand_from_an_unverified_template() {
     promote(1).unwrap();
 }
 
-#[test]
-fn r110_an_approver_needs_no_role_in_the_landscape_of_a_later_stage() {
+/// Returns a world in which version 1 waits for its approval for prod, which a Stage in the landscape `us` follows.
+fn with_a_later_landscape() -> World {
     let mut world = World::new();
     world.write::<Landscape>("us", yaml("spec: {}, status: {namespace: bakery-us}"));
+    let labels = json!({label::LANDSCAPE: "us", label::PARENT: "bakery"});
+    world.write::<Namespace>("bakery-us", json!({"metadata": {"labels": labels}}));
     let stage = |landscape, name| json!({"kind": "Stage", "landscape": landscape, "name": name});
     for (name, source, target) in [("onward", "test", stage("eu", "prod")), ("abroad", "prod", stage("us", "edge"))] {
         let spec = json!({"source": stage("eu", source), "target": target, "requireApproval": true});
@@ -199,14 +202,64 @@ fn r110_an_approver_needs_no_role_in_the_landscape_of_a_later_stage() {
     }
     world.publish("test", 1);
     world.wait(HOUR);
+    world
+}
 
+/// Returns the store of `world` for someone who has no role in the landscape `us`.
+fn without_a_role(world: &World) -> ProjectOverlay {
     let (mut namespaces, store) = (MockObjectStore::new(), world.store.clone());
     let denial = || StoreError::Forbidden { object: ObjectRef::default(), message: "no role".into() };
     namespaces.expect_get().withf(|key| key.name() == "bakery-us").times(1..).returning(move |_| Err(denial()));
     namespaces.expect_get().returning(move |key| store.get(key).now_or_never().unwrap());
-    let project = Project::open(Arc::new(ProjectOverlay::over(world.store.clone()).namespaces(namespaces)), "bakery");
-    let project = project.with_clock(Arc::new(world.clock.clone()));
-    block_on(project.approve(&world.newest().metadata.name.unwrap(), &Request::by("anna"))).unwrap();
+    let store = world.store.clone();
+    namespaces.expect_get_live().returning(move |key| store.get(key).now_or_never().unwrap());
+    ProjectOverlay::over(world.store.clone()).namespaces(namespaces)
+}
+
+/// Lets users without that role release version 1 by `operation` and an approval. Returns the version that prod has then.
+fn release_without_a_role(world: &mut World, operation: &str) -> Option<u32> {
+    let project = Project::open(Arc::new(without_a_role(world)), "bakery").with_clock(Arc::new(world.clock.clone()));
+    let (name, request) = (world.newest().metadata.name.unwrap(), Request::by("anna"));
+    if operation == "promote" {
+        block_on(project.promote("onward", &vector(1), &request)).unwrap();
+    } else if operation == "retry" {
+        let mut failed = yaml("type: Succeeded, status: 'False', reason: PromotionFailed, message: ''");
+        failed["lastTransitionTime"] = json!(world.clock.now());
+        world.write::<VectorPromotion>(&name, json!({"status": {"state": "Failed", "conditions": [failed]}}));
+        block_on(project.retry(&name, &request)).unwrap();
+    }
     world.wait(1);
-    assert_eq!(version_of(&world.get::<Stage>("prod")), Some(1));
+    block_on(project.approve(&world.newest().metadata.name.unwrap(), &Request::by("ben"))).unwrap();
+    world.wait(HOUR);
+    version_of(&world.get::<Stage>("prod"))
+}
+
+#[test]
+fn r110_an_approver_needs_no_role_in_the_landscape_of_a_later_stage() {
+    for operation in ["approve", "promote", "retry"] {
+        assert_eq!(release_without_a_role(&mut with_a_later_landscape(), operation), Some(1), "{operation}");
+    }
+}
+
+#[test]
+fn r110_a_failure_that_the_approver_may_not_see_holds_the_promotion() {
+    let mut world = with_a_later_landscape();
+    // Delivery would replace this status.
+    world.down.push("delivery");
+    let failed = json!([{"vector": vector(1), "cause": "no pods", "since": world.clock.now()}]).to_string();
+    let annotations = json!({"konfidence.cloud/failed-vectors": failed});
+    let metadata = json!({"namespace": "bakery-us", "name": "edge", "annotations": annotations});
+    let status = world.get::<Stage>("test")["status"].clone();
+    let edge = json!({"metadata": metadata, "spec": {"vector": vector(2)}, "status": status});
+    world.store.insert_raw::<Stage>(edge).unwrap();
+    assert_eq!(release_without_a_role(&mut world, "approve"), None);
+    let explanation = block_on(world.promotions.explain(&world.key("onward"))).unwrap();
+    assert_has(&explanation, "is held, because this vector has failed in us/edge: no pods");
+}
+
+#[test]
+fn r110_a_controller_decides_nothing_without_a_linked_stage() {
+    let world = with_a_later_landscape();
+    let loaded = block_on(load(&without_a_role(&world), &Inbox::default(), &world.key("onward")));
+    assert!(matches!(loaded, Err(StoreError::Forbidden { .. })));
 }

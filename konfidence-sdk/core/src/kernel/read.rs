@@ -101,7 +101,9 @@ impl<'a, S: ?Sized> Reader<'a, S> {
         Self { optional: true, ..*self }
     }
 
-    pub(super) fn for_dry_run(self) -> Self {
+    /// Returns a reader for a user who asks what the controllers would do, and who may have fewer rights than they have.
+    #[must_use]
+    pub fn for_dry_run(self) -> Self {
         Self { dry_run: true, ..self }
     }
 

@@ -167,8 +167,8 @@ fn name_of(stage: &TargetRef) -> String {
     format!("{}/{}", stage.landscape, stage.name)
 }
 
-/// Reads the Stages that the flows of `project` link to `target`, directly or through others. One that the reader may not see is
-/// left out.
+/// Reads the Stages that the flows of `project` link to `target`, directly or through others. A dry run leaves out one that the
+/// user may not see. A controller fails instead, because that Stage could hold a failure.
 pub async fn linked_stages<S>(
     read: &Reader<'_, S>,
     project: &str,
@@ -197,7 +197,7 @@ where
             Ok(read.get(&Key::<Stage>::new(&namespace, name)).await?.present().cloned())
         };
         match stage.await {
-            Err(StoreError::Forbidden { .. }) => {}
+            Err(StoreError::Forbidden { .. }) if read.is_dry_run() => {}
             stage => stages.extend(stage?.map(|stage| (format!("{landscape}/{name}"), stage))),
         }
     }
