@@ -16,7 +16,7 @@ use crate::{Check, RouteWrite};
 
 /// How long a rejection may last before the activation fails (R47).
 const REJECTION_GRACE: SignedDuration = SignedDuration::from_secs(30);
-/// The reason in `status.refused` if the route was rejected before it was flipped.
+/// The reason in `status.refused` if the Gateway does not support the warm route.
 pub(super) const WARM_UP_REJECTED: &str = "WarmUpRejected";
 
 /// What the route should be.
@@ -204,17 +204,21 @@ impl<'a> Rules<'a> {
         if routed_step(activation).is_some() && self.view.own_route().is_some_and(|route| names(route, planned.id)) {
             return Ok(flip(self, planned.beside(self.serving.map_or(&[], |record| &record.rules))));
         }
-        // If the serving route is broken already, the new vector may be the cure.
-        let Some((record, route, warm)) = warm_up.filter(|_| is_warm || !verdict.is_rejection()) else {
+        let Some((record, route, warm)) = warm_up else { return Ok(flip(self, planned)) };
+        // If the serving route is broken already, the new vector may be the cure. A rejection says so only if the route has no
+        // backend of another vector.
+        if verdict.is_rejection() && standby(route).is_empty() && self.route_of_record(record).is_carried_by(route) {
             return Ok(flip(self, planned));
-        };
+        }
         self.draft.read(record.rules.iter().map(|rule| Check::Service(rule.service.clone())))?;
         if record.rules.iter().any(|rule| self.missing_backend((&rule.service, rule.port)).is_some()) {
             return Ok(flip(self, planned));
         }
         Ok(match verdict {
-            Verdict::Rejected { message, is_final } => {
-                (Goal::Route(warm, None), self.rejected(activation, message, is_final, WARM_UP_REJECTED))
+            Verdict::Rejected { message, is_final } if is_warm => {
+                // A Gateway that cannot resolve the new backend would fail every request after a retry without a warm-up.
+                let reason = if is_final { WARM_UP_REJECTED } else { RouteRejected.as_str() };
+                (Goal::Route(warm, None), self.rejected(activation, message, is_final, reason))
             }
             _ if is_warm => flip(self, planned.beside(&record.rules)),
             _ if self.awaits_clean_write(record, route) => (self.goal_of_record(), Progress::Waits(warming)),

@@ -135,7 +135,7 @@ fn r47_r54_a_rejected_route_returns_after_thirty_seconds() {
 }
 
 #[test]
-fn r47_r68_a_rejected_warm_up_is_retried_in_one_write() {
+fn r47_r68_an_unsupported_warm_up_is_retried_in_one_write() {
     let world = World::serving();
     let id = world.begin("menu:2");
     world.gateway_says(&rejection("UnsupportedValue"));
@@ -144,6 +144,28 @@ fn r47_r68_a_rejected_warm_up_is_retried_in_one_write() {
     world.delete::<VectorActivation>(&id);
     world.program();
     assert_eq!((world.route_writes(), world.backends()), (vec![Flip], json!([[id, 1]])));
+}
+
+#[test]
+fn r47_r68_a_backend_that_the_gateway_has_not_found_is_warmed_again() {
+    let world = World::serving();
+    let (old, id) = (world.active(), world.begin("menu:2"));
+    world.gateway_says(&rejection("BackendNotFound"));
+    world.after(30);
+    assert_eq!(world.phase(&id), "Failed/RouteRejected");
+    world.delete::<VectorActivation>(&id);
+    world.program();
+    assert_eq!(world.backends(), json!([[old, 1], [id, 0]]));
+}
+
+#[test]
+fn r68_a_successor_is_warmed_up_although_the_gateway_has_rejected_another_warm_up() {
+    let world = World::serving();
+    let old = world.active();
+    world.begin("menu:2");
+    world.gateway_says(&rejection("BackendNotFound"));
+    let id = world.begin("menu:3");
+    assert_eq!((world.backends(), world.phase(&id)), (json!([[old, 1], [id, 0]]), "InProgress/WarmingUp".into()));
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn without_versions(value: Value) -> Value {
 #[test]
 fn i9_a_crash_after_every_write_leads_to_the_same_states() {
     let undisturbed = history(|world| _ = world.pass());
-    assert!(undisturbed.iter().any(|state| state.to_string().contains("WarmUpRejected")));
+    assert!(undisturbed.iter().any(|state| state.to_string().contains(r#""refused":"#)));
     for (undisturbed, crashed) in undisturbed.iter().zip(history(crashing)) {
         assert_eq!(crashed, *undisturbed);
     }
