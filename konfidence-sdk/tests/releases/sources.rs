@@ -27,9 +27,29 @@ struct Source {
     served: BTreeSet<u32>,
     /// The versions that have lost their pods, and have not got them back.
     down: BTreeSet<u32>,
+    /// The EndpointSlices that have existed.
+    slices: BTreeSet<String>,
+    /// Those whose pods another version has replaced. They only drain, so their end is no failure.
+    retired: BTreeSet<String>,
 }
 
 impl Source {
+    /// Notes which pods run in test after a step that began at `start`.
+    fn observe(&mut self, world: &World, start: Timestamp) {
+        let (running, present) = (running(world), self.versions.last());
+        let is_served = running.iter().any(|(version, id)| Some(version) == present && !self.retired.contains(id));
+        self.served.extend(present.filter(|_| is_served));
+        for (version, id) in running {
+            self.started.entry(version).or_insert(start);
+            if self.slices.insert(id.clone()) {
+                self.down.remove(&version);
+            }
+            if is_served && Some(&version) != present {
+                self.retired.insert(id);
+            }
+        }
+    }
+
     /// Returns why prod must not get `version` now (I13).
     fn objection(&self, version: u32, now: Timestamp) -> Option<&'static str> {
         match self.started.get(&version) {
@@ -56,7 +76,8 @@ fn running(world: &World) -> Vec<(u32, String)> {
 
 /// Takes the pods from the present version of test, or gives them back.
 fn toggle_pods(world: &World, source: &mut Source) {
-    let slices: Vec<_> = running(world).into_iter().filter(|(it, _)| Some(it) == source.versions.last()).collect();
+    let mut slices = running(world);
+    slices.retain(|(version, id)| Some(version) == source.versions.last() && !source.retired.contains(id));
     let Some((version, _)) = slices.first() else { return };
     let is_ready = !source.down.insert(*version) && source.down.remove(version);
     for (_, id) in &slices {
@@ -94,8 +115,6 @@ fn random_world(seed: u64) -> usize {
             5 if let [.., earlier, _] = source.versions[..]
                 && source.served.contains(&earlier) =>
             {
-                // It gets new pods there.
-                source.down.remove(&earlier);
                 source.versions.pop();
                 block_on(world.promotions.promote(&world.key("test"), &vector(earlier), "olga")).unwrap();
             }
@@ -114,10 +133,7 @@ fn random_world(seed: u64) -> usize {
             _ => world.wait(70),
         }
         world.wait(1);
-        for (version, _) in running(&world) {
-            source.started.entry(version).or_insert(start);
-            source.served.extend(source.versions.last().filter(|present| **present == version));
-        }
+        source.observe(&world, start);
         if let Some(written) = version_of(&world.get::<Stage>("prod"))
             && Some(written) != before
         {
@@ -163,6 +179,22 @@ fn r110_a_failure_outlasts_its_vector_in_the_source() {
         |comment: &str| block_on(project.promote("onward", &vector(2), &Request::by("anna").comment(comment)));
     assert_has(&promote("").unwrap_err(), "this vector has failed in eu/test");
     promote("releases 2").unwrap();
+}
+
+#[test]
+fn r110_a_failure_ends_only_if_the_vector_becomes_active_again() {
+    for (is_deployed, in_prod) in [(false, 3), (true, 2)] {
+        let mut world = after_a_replaced_failure();
+        block_on(world.promotions.approve(&world.key("onward-3"), "anna")).unwrap();
+        world.down.extend((!is_deployed).then_some("deployer"));
+        block_on(world.promotions.promote(&world.key("test"), &vector(2), "olga")).unwrap();
+        world.wait(5);
+        block_on(world.promotions.approve(&world.key("onward-4"), "anna")).unwrap();
+        world.down.push("deployer");
+        world.publish("test", 4);
+        world.wait(HOUR);
+        assert_eq!(version_of(&world.get::<Stage>("prod")), Some(in_prod), "{is_deployed}");
+    }
 }
 
 #[test]

@@ -81,10 +81,10 @@ pub fn is_failing(stage: &Stage) -> bool {
     is_deployed(stage) && present_failure(stage).is_some()
 }
 
-/// Returns the failures that `stage` has to remember once it has the `next` vector, unless it has that list already.
+/// Returns the failures that `stage` has to remember once it has another vector, unless it has that list already.
 ///
-/// Its conditions are only about its present vector. One that it is given again is judged anew.
-pub fn failed_vectors(stage: &Stage, next: &str) -> Option<Vec<FailedVector>> {
+/// Its conditions are only about its present vector. One that it was given again is cleared only if it has become active.
+pub fn failed_vectors(stage: &Stage) -> Option<Vec<FailedVector>> {
     let (stored, present) = (stage.value(&FAILED_VECTORS).unwrap_or_default(), &stage.spec.vector);
     let failure = if is_deployed(stage) { present_failure(stage) } else { None };
     let failure = failure.map(|(_, cause, since)| FailedVector {
@@ -92,7 +92,8 @@ pub fn failed_vectors(stage: &Stage, next: &str) -> Option<Vec<FailedVector>> {
         cause: format!("{cause:.240}"),
         since,
     });
-    let earlier = stored.iter().filter(|failed| failed.vector != next && failed.vector != *present).cloned();
+    let is_judged_anew = failure.is_some() || is_active(stage);
+    let earlier = stored.iter().filter(|failed| failed.vector != *present || !is_judged_anew).cloned();
     let all: Vec<_> = failure.into_iter().chain(earlier).take(MAX_ROLLED_BACK).collect();
     (all != stored).then_some(all)
 }

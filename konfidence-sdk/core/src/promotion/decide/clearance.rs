@@ -154,7 +154,7 @@ pub(super) fn changed_marks(
     }
     let all = rolled_back(promotion, stage, &activated);
     changed.extend(all.map(|all| (ROLLED_BACK.name(), serde_json::to_string(&all).ok())));
-    let failed = crate::release::deployed::failed_vectors(stage, vector);
+    let failed = crate::release::deployed::failed_vectors(stage);
     changed.extend(failed.map(|all| (marks::FAILED_VECTORS.name(), serde_json::to_string(&all).ok())));
     changed
 }
