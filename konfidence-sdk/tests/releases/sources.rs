@@ -273,20 +273,35 @@ fn r110_an_approver_needs_no_role_in_the_landscape_of_a_later_stage() {
     }
 }
 
-#[test]
-fn r110_a_failure_that_the_approver_may_not_see_holds_the_promotion() {
+/// Returns that world, in which version 1 has failed in the later Stage. It asks for `version`, and may have activated it.
+fn after_a_later_failure(version: u32, is_active: bool) -> World {
     let mut world = with_a_later_landscape();
     // Delivery would replace this status.
     world.down.push("delivery");
     let failed = json!([{"vector": vector(1), "cause": "no pods", "since": world.clock.now()}]).to_string();
     let annotations = json!({"konfidence.cloud/failed-vectors": failed});
+    let mut status = world.get::<Stage>("test")["status"].clone();
+    // The new Stage has generation 1.
+    status["active"]["stageGeneration"] = i64::from(is_active).into();
     let metadata = json!({"namespace": "bakery-us", "name": "edge", "annotations": annotations});
-    let status = world.get::<Stage>("test")["status"].clone();
-    let edge = json!({"metadata": metadata, "spec": {"vector": vector(2)}, "status": status});
+    let edge = json!({"metadata": metadata, "spec": {"vector": vector(version)}, "status": status});
     world.store.insert_raw::<Stage>(edge).unwrap();
+    world
+}
+
+#[test]
+fn r110_a_failure_that_the_approver_may_not_see_holds_the_promotion() {
+    let mut world = after_a_later_failure(2, false);
     assert_eq!(release_without_a_role(&mut world, "approve"), None);
     let explanation = block_on(world.promotions.explain(&world.key("onward"))).unwrap();
     assert_has(&explanation, "is held, because this vector has failed in us/edge: no pods");
+}
+
+#[test]
+fn r110_a_linked_stage_that_deploys_a_failed_vector_again_holds_it_until_it_is_active() {
+    for (is_active, in_prod) in [(false, None), (true, Some(1))] {
+        assert_eq!(release_without_a_role(&mut after_a_later_failure(1, is_active), "approve"), in_prod);
+    }
 }
 
 #[test]

@@ -108,8 +108,9 @@ fn failure_in(name: &str, stage: &Stage, vector: &str, is_in_source: bool) -> Op
     let downtime = reported(stage, ACTIVE_VECTOR_DOWN)
         .filter(|it| it.status == "True" && stage.active().is_some_and(|active| active.vector == vector))
         .map(|it| Doubt::Fails(("is down", foreign(&it.message), it.last_transition_time.0)));
+    // The gate waits anyway for a source that deploys the vector again, but not for another Stage.
     let remembered = FailedVector::of(stage, vector)
-        .filter(|_| stage.spec.vector != vector)
+        .filter(|_| stage.spec.vector != vector || !is_in_source && !is_active(stage))
         .map(|failed| Doubt::Fails(("has failed", failed.cause, failed.since)));
     let (text, since) = match doubt.or(is_marked.then_some(Doubt::GoneBack)).or(remembered).or(downtime)? {
         Doubt::Fails((verb, cause, since)) => (format!("this vector {verb} in {name}: {cause}"), since),
