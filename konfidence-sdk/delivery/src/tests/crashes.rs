@@ -16,13 +16,13 @@ fn crashing(world: &World) {
     }
 }
 
-fn report(world: &World, is_resolved: bool) {
-    world.gateway_writes(&condition("ResolvedRefs", if is_resolved { "True" } else { "False" }, "Seen"));
+fn report(world: &World, is_resolved: bool, reason: &str) {
+    world.gateway_writes(&condition("ResolvedRefs", if is_resolved { "True" } else { "False" }, reason));
 }
 
-/// Takes a Stage through a first vector, a flip, a rejected vector, and a flip to another Gateway. Returns all that is
-/// stored after each second, without the fields that count writes.
-fn history(run: fn(&World)) -> Vec<Value> {
+/// Takes a Stage through a first vector, a flip, a vector that is rejected with `reason`, and a flip to another Gateway.
+/// Returns all that is stored after each second, without the fields that count writes.
+fn history(reason: &str, run: fn(&World)) -> Vec<Value> {
     let (world, mut history) = (World::new(), Vec::new());
     world.add_gateway("other", "Same");
     let mut ids = Vec::new();
@@ -37,7 +37,7 @@ fn history(run: fn(&World)) -> Vec<Value> {
         }
         for seconds in [1, 1, 1, 31, 1, 31] {
             run(&world);
-            report(&world, number != 3 || world.backends().as_array().unwrap().len() == 1);
+            report(&world, number != 3 || world.backends().as_array().unwrap().len() == 1, reason);
             run(&world);
             let children =
                 ids.iter().map(|id| json!([world.get::<StageVersion>(id), world.get::<VectorActivation>(id)]));
@@ -64,9 +64,12 @@ fn without_versions(value: Value) -> Value {
 
 #[test]
 fn i9_a_crash_after_every_write_leads_to_the_same_states() {
-    let undisturbed = history(|world| _ = world.pass());
-    assert!(undisturbed.iter().any(|state| state.to_string().contains(r#""refused":"#)));
-    for (undisturbed, crashed) in undisturbed.iter().zip(history(crashing)) {
-        assert_eq!(crashed, *undisturbed);
+    for (reason, refusal) in [("BackendNotFound", "RouteRejected"), ("UnsupportedValue", "WarmUpRejected")] {
+        let undisturbed = history(reason, |world| _ = world.pass());
+        let mut objects = undisturbed.iter().flat_map(|state| state.as_array().unwrap());
+        assert!(objects.any(|object| object["status"]["refused"]["reason"] == refusal), "{reason}");
+        for (undisturbed, crashed) in undisturbed.iter().zip(history(reason, crashing)) {
+            assert_eq!(crashed, *undisturbed);
+        }
     }
 }
