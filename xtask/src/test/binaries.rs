@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 
 use serde::Deserialize;
 
-use super::parts::Profile;
+use super::parts::{Profile, optimized_packages};
 use super::tiers::{ON_A_NODE, TestTarget, Tier};
 use crate::workspace::{self, Package};
 use crate::{TaskResult, compat, files, program};
@@ -84,12 +84,15 @@ fn compile(root: &Path, profile: Profile, packages: &[Package], targets: &[TestT
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut selected: BTreeSet<_> = targets.iter().map(|target| &target.package.name).collect();
+    let mut selected: BTreeSet<_> = targets.iter().map(|target| target.package.name.as_str()).collect();
     let mut cargo = program::cargo(root, &["test", "--all-features", "--no-run"]);
     match profile {
         // With these packages, cargo chooses the features of `cargo test`, and so reuses its libraries.
-        Profile::Test => selected.extend(packages.iter().filter(|it| it.is_default).map(|it| &it.name)),
-        Profile::Search => _ = cargo.arg("--profile=search"),
+        Profile::Test => selected.extend(packages.iter().filter(|it| it.is_default).map(|it| it.name.as_str())),
+        Profile::Search => {
+            cargo.arg("--profile=search");
+            selected.extend(optimized_packages());
+        }
     }
     cargo.args(selected.iter().map(|name| format!("--package={name}")));
     cargo.args(targets.iter().map(TestTarget::flag).collect::<BTreeSet<_>>());

@@ -101,6 +101,13 @@ pub(super) enum Profile {
     Search,
 }
 
+/// Returns the packages with tests of [`Profile::Search`]. Each such build selects all of them, so that cargo chooses the same
+/// features and optimizes the SDK only once.
+pub(super) fn optimized_packages() -> BTreeSet<&'static str> {
+    let rows = TIERS.iter().filter(|row| matches!(row.tier, Tier::In(it) if it.part.profile() == Profile::Search));
+    rows.map(|row| row.package).collect()
+}
+
 /// What one job of the nightly workflow runs: a whole part, or one of its pieces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Piece {
@@ -220,8 +227,10 @@ fn lint_features(root: &Path) -> TaskResult {
 
 /// Builds and runs the simulator and the exploration with optimizations.
 fn search(root: &Path) -> TaskResult {
-    // In one build: alone they have different features, and their dependencies would be built twice.
-    succeed(&mut program::cargo(root, &["build", "--profile=search", "--package=worlds", "--package=exhaustive"]))?;
+    let mut cargo = program::cargo(root, &["build", "--profile=search", "--all-features"]);
+    cargo.args(optimized_packages().iter().map(|name| format!("--package={name}")));
+    // Only with a test among the targets does cargo choose the features that it has built the tests with.
+    succeed(cargo.args(["--bin=worlds", "--bin=exhaustive", "--test=statements"]))?;
     let built = program::target_directory()?.join("search");
     let run = |program: &str, arguments: &[&str]| succeed(Command::new(built.join(program)).args(arguments));
     run("worlds", &["--steps", "1000000"])?;
