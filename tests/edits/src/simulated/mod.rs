@@ -452,12 +452,15 @@ impl Stage for Simulated {
         let before = self.status().active();
         let (project, stage) =
             (Project::open(self.store.clone(), PROJECT).with_clock(Arc::new(self.clock.clone())), stage_name());
-        block_on(project.roll_back(
-            Place { landscape: &stage.landscape, name: &stage.name },
-            None,
-            &Request::by("anna").comment("slow"),
-        ))
-        .unwrap();
+        let (place, request) =
+            (Place { landscape: &stage.landscape, name: &stage.name }, Request::by("anna").comment("slow"));
+        let mut outcome = block_on(project.roll_back(place, None, &request));
+        // The vector whose Service a neighbour has taken was failing, so a person has to name it (R110).
+        if outcome.as_ref().is_err_and(|refusal| refusal.to_string().contains("Service extra of the active vector")) {
+            let earlier = self.status().0["status"]["vectorHistory"][1].take();
+            outcome = block_on(project.roll_back(place, earlier.as_str(), &request));
+        }
+        outcome.unwrap();
         self.run_until(|stage| stage.status().active() != before);
     }
 
