@@ -77,7 +77,7 @@ pub(crate) fn install(root: &Path) -> TaskResult {
 
     // The packages ask the registry for each other; this workspace answers in its place.
     let mut manifest = "[workspace]\nresolver = \"3\"\nmembers = [\"konfidence-*\"]\n".to_owned();
-    manifest.push_str("[profile.dev.package.\"*\"]\ndebug = false\n[patch.crates-io]\n");
+    manifest.push_str("[profile.dev]\ndebug = false\n[patch.crates-io]\n");
     for Package { name, .. } in &published {
         let archive = target.join(format!("package/{name}-{VERSION}.crate"));
         // Cargo packages files with a fixed time, and would take a changed one for the one that it built last.
