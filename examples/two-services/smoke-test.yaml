@@ -20,10 +20,17 @@ data:
             command:
             - sh
             - -c
-            # The answer has to name the new vector, or the test would pass on the old one.
-            - >-
-              wget -q -O - --header "x-konfidence-stage: $KONFIDENCE_STAGE" --header "$KONFIDENCE_PREVIEW_HEADER"
-              http://gateway.example/web | grep "cart: .* of $KONFIDENCE_VECTOR_ID"
+            # A Gateway may report the preview before it applies it, and then the old vector answers. So this waits for an
+            # answer of the new vector, and tests that one. An error fails at once.
+            - |
+              set -e
+              for _ in $(seq 30); do
+                answer=$(wget -q -O - --header "x-konfidence-stage: $KONFIDENCE_STAGE" --header "$KONFIDENCE_PREVIEW_HEADER" http://gateway.example/web)
+                echo "$answer" | grep -q "web: .* of $KONFIDENCE_VECTOR_ID" && break
+                sleep 1
+              done
+              echo "$answer"
+              echo "$answer" | grep -q "cart: .* of $KONFIDENCE_VECTOR_ID"
             securityContext:
               allowPrivilegeEscalation: false
               capabilities: {drop: [ALL]}
