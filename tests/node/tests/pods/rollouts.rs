@@ -1,8 +1,11 @@
 //! The rollout of `examples/two-services`, with the real Flux, Traefik and Prometheus.
 
+use std::process::Command;
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use serde_json::Value;
 
 use crate::clients::{BROKEN, Clients, browser_on, until_served};
 use crate::project::Project;
@@ -36,6 +39,25 @@ pub(crate) fn start_prometheus() {
     run("cd $(mktemp -d)
         echo 'scrape_configs: [{job_name: traefik, scrape_interval: 2s, static_configs: [{targets: [node:8082]}]}]' >config
         setsid prometheus --config.file config --storage.tsdb.path data >log 2>&1 &");
+}
+
+/// A real Gateway is late only now and then, so here `wget` reads its answers from a list.
+#[test]
+fn the_smoke_test_judges_the_first_answer_of_the_new_vector() {
+    let template: Value =
+        serde_saphyr::from_str(include_str!("../../../../examples/two-services/smoke-test.yaml")).unwrap();
+    let job: Value = serde_saphyr::from_str(template["data"]["job.yaml"].as_str().unwrap()).unwrap();
+    let script = job["spec"]["template"]["spec"]["containers"][0]["command"][2].as_str().unwrap();
+    let passes = |answers: &[&str]| {
+        let wget =
+            r#"wget() { read web cart && echo "web: 1 of $web" && echo "cart: 1 of $cart" && [ $web != error ]; }"#;
+        let script = format!("{wget}\nsleep() {{ :; }}\nexec <<END\n{}\nEND\n{script}", answers.join("\n"));
+        Command::new("sh").args(["-c", &script]).env("KONFIDENCE_VECTOR_ID", "new").output().unwrap().status.success()
+    };
+    assert!(passes(&["old old", "old old", "new new"]));
+    assert!(!passes(&["old old"; 100]));
+    assert!(!passes(&["new old", "new new"]));
+    assert!(!passes(&["error", "new new"]));
 }
 
 /// G40, G41, G47, G53, G60, G61, G62, G63, G65
